@@ -44,6 +44,12 @@ func (n *Node) Follow(ctx context.Context, peer record.PublicKey, of []progress.
 	}
 }
 
+// Reach looks for a way to a member, and asks it nothing. The error is ErrNotConnected only if there is none.
+func (n *Node) Reach(ctx context.Context, member record.PublicKey) error {
+	_, err := n.querier.reach(ctx, member)
+	return err
+}
+
 // askProgress asks one question about count versions.
 func (q *querier) askProgress(ctx context.Context, s *session, question []byte, count int) (p progress.Progress, err error) {
 	answer, err := q.ask(ctx, s, protoSync, codec.FrameProgress, question)

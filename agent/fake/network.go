@@ -40,6 +40,9 @@ func (*Network) Follow(ctx context.Context, _ record.PublicKey, _ []progress.Pat
 	return progress.Progress{}, errors.New("not connected")
 }
 
+// Reach implements fleet.Peers.
+func (*Network) Reach(context.Context, record.PublicKey) error { return nil }
+
 // Report implements fleet.Peers.
 func (*Network) Report(context.Context, record.PublicKey) ([]byte, error) {
 	return nil, errors.New("not connected")

@@ -36,6 +36,8 @@ type Peers interface {
 	Compare(ctx context.Context, peer record.PublicKey, read func(there bool, entries int)) (p2p.Comparison, error)
 	// Follow asks a peer for its progress until all versions have reached the stage, one is stuck, or ctx ends.
 	Follow(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error)
+	// Reach returns p2p.ErrNotConnected if no way leads to a member. Unlike Follow, it does not wait for one.
+	Reach(ctx context.Context, member record.PublicKey) error
 	// Waiting returns the hosts that tried to connect and are no members.
 	Waiting() []*apiv1.WaitingHost
 	// Report asks a member for its HostReport.
@@ -114,12 +116,13 @@ type Querier struct {
 	own           Responder // answers for this host
 	name, version string    // of this agent
 	values        *kv.Service
+	started       time.Time
 	comparisons   sync.Map // the running *comparison, by peer ID; of several with one peer, the latest
 }
 
 // NewQuerier returns the Querier of the agent that own describes. Wait and Rollout find their versions in values.
 func NewQuerier(own Responder, name, version string, values *kv.Service) *Querier {
-	return &Querier{own: own, name: name, version: version, values: values}
+	return &Querier{own: own, name: name, version: version, values: values, started: time.Now()}
 }
 
 // ownName returns the name under which other hosts list this one. An invited host has another name in the policy than in its configuration.

@@ -21,6 +21,7 @@ import (
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/p2p"
 )
 
 const (
@@ -306,7 +307,7 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 		all.Go(func() {
 			ctx, cancel := q.withPatience(forValues, h.key, timeout)
 			defer cancel()
-			h.last, h.err = q.ask(ctx, h, progress.StageNone)
+			h.last, h.err = q.look(ctx, h)
 		})
 	}
 	all.Wait()
@@ -323,6 +324,17 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
 	}
 	return connect.NewResponse(out), nil
+}
+
+// look asks a host once where it stands, and does not wait for one that is off. An agent that has just started cannot tell yet, because
+// it is still dialling.
+func (q *Querier) look(ctx context.Context, h *hostProgress) (progress.Progress, error) {
+	if h.key != q.own.Self && time.Since(q.started) > DefaultTimeout {
+		if err := q.own.Peers.Reach(ctx, h.key); errors.Is(err, p2p.ErrNotConnected) {
+			return progress.Progress{}, err
+		}
+	}
+	return q.ask(ctx, h, progress.StageNone)
 }
 
 // shownBelow returns the current versions at and below a prefix. If the prefix is a deleted path, it returns the version of the

@@ -181,7 +181,7 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	takenBack := q.visible && f.Version.Compare(q.shown) > 0 // it still has what a rollout has taken back
 	there = there && !f.Missing && !takenBack
 	current := q.shown.Compare(q.Version) >= 0
-	stuck := !there && q.concerns(f)
+	stuck := !there && q.concerns(f) && !awaitsRollout(f.Fault)
 	switch {
 	case stuck && f.Kind == progress.FaultStopped && f.gate != nil && f.gate.last.Held:
 		p := at(progress.StageNone, of+mirror.HeldBack+f.gate.last.brief)
@@ -207,6 +207,10 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 		return at(progress.StageMirrored, "")
 	}
 }
+
+// awaitsRollout reports whether a fault only says that a change is held back until a rollout ends. Nothing has failed then, and the
+// change goes on without anybody's help.
+func awaitsRollout(fault string) bool { return fault != "" && progress.ParseWait(fault).Kind == progress.WaitRollout }
 
 // concerns reports whether the fault of a file is about the version in the question, or a later one. The fault of a stopped removal has
 // no version. It is none for a value that replaces that removal. No fault of a template has a version, so there only a rollout is sure to

@@ -16,10 +16,10 @@ const staleFault = 3 * time.Second
 // the change: its command waits for a restart lock or for its check, or something holds up its old files, as the check of a template can.
 func (d *Steps) AwaitWayBack(ctx context.Context, s *Status) {
 	d.waitShown(ctx, s)
-	hosts, _, _ := d.hosts(ctx, s.Prefix) // the rollout has ended either way
+	hosts, _, _ := d.hosts(ctx, s, s.Prefix) // the rollout has ended either way
 	faulty := func(h Host) bool { return h.Known && h.Why != "" && h.waiting == "" && slices.Contains(s.Hosts, h.ID) }
 	for end := time.Now().Add(staleFault); slices.ContainsFunc(hosts, faulty) && time.Now().Before(end) && pause.For(ctx, askEvery/4); {
-		later, _, err := d.hosts(ctx, s.Prefix)
+		later, _, err := d.hosts(ctx, s, s.Prefix)
 		if err != nil {
 			break
 		}

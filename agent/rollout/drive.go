@@ -18,10 +18,11 @@ import (
 
 const (
 	askEvery    = time.Second
-	reportEvery = 5 * time.Second // what a step waits for
-	answerWait  = 3 * time.Second
-	hostsWait   = 40 * time.Second // for the agent, which knows how long each host may take
-	readyWait   = 5 * time.Second  // for hosts that have not got the values yet, or recover from something else
+	soonest     = 20 * time.Millisecond // the first pause while the hosts load a step
+	reportEvery = 5 * time.Second       // what a step waits for
+	answerWait  = 3 * time.Second       // for a host in the steps that has fallen silent
+	hostsWait   = 40 * time.Second      // for the agent, which knows how long each host may take
+	readyWait   = 5 * time.Second       // for hosts that have not got the values yet, or recover from something else
 )
 
 // Steps takes the steps of a rollout.
@@ -41,13 +42,13 @@ type Steps struct {
 	named   string   // the hosts that Say has named as held up
 	warned  []string
 
-	tried []set           // the sets for which the last move has added a canary before its step; see provedNothing
-	off   map[string]bool // the hosts that do not answer, by ID; only while one canary after the other proves nothing
+	tried []set // the sets for which the last move has added a canary before its step; see provedNothing
 }
 
-// Without returns the hosts on which the rollout has not seen its change work, with the reason. They were off, paused or failing, or have
-// a mirror that takes no part in the steps. They get the change as an ordinary write.
-func (d *Steps) Without() []string { return d.without }
+// driver returns what this driver says of itself.
+func (d *Steps) driver(state State) Driver {
+	return Driver{Host: d.Who, State: state, Probes: d.Probe != nil}
+}
 
 var (
 	// ErrTakenBack is returned for a change that did harm on a host: all files are as before.
@@ -57,7 +58,7 @@ var (
 )
 
 // Take takes all steps that are left, and ends the rollout. If ctx ends before, the rollout stays where it is: Take can continue
-// it on any host.
+// it on any host. With ErrUnconfirmed it has ended, and the values are stored.
 func (d *Steps) Take(ctx context.Context, s *Status) error {
 	why := d.heartbeat(ctx, s)
 	for why == nil {
@@ -71,16 +72,16 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 	}
 	if why == nil {
 		why = s.Finish(ctx, d.Client)
-		if why == nil {
-			d.waitShown(ctx, s)
-			d.without = d.findBystanders(ctx, s, d.asked)
-		}
+	}
+	if why == nil {
+		d.waitShown(ctx, s)
+		return d.awaitBystanders(ctx, s)
 	}
 	if errors.Is(why, client.ErrPrecondition) {
 		why = failure("somebody has written the same paths meanwhile: %w", why)
 	}
 	switch {
-	case why == nil || errors.Is(why, ErrOther):
+	case errors.Is(why, ErrOther):
 		return why
 	case !errors.As(why, new(*failureError)):
 		d.markWaiting(ctx, s)
@@ -100,7 +101,7 @@ func (d *Steps) Take(ctx context.Context, s *Status) error {
 // waitShown waits a moment for the hosts to notice that their files are those of the store, so that the next look at the prefix shows it.
 func (d *Steps) waitShown(ctx context.Context, s *Status) {
 	for end := time.Now().Add(readyWait); time.Now().Before(end); {
-		hosts, _, err := d.hosts(ctx, s.Prefix)
+		hosts, _, err := d.hosts(ctx, s, s.Prefix)
 		behind := func(h Host) bool { return h.lags() || h.Why == "" && !h.Done && slices.Contains(s.Hosts, h.ID) }
 		if err != nil || !slices.ContainsFunc(hosts, behind) || !pause.For(ctx, askEvery/4) {
 			return
@@ -119,6 +120,9 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	if err != nil {
 		return err
 	}
+	if err := d.giveWay(ctx, s); err != nil {
+		return err
+	}
 	if s.Begun == 0 { // a mistake in a later step shows now
 		for _, step := range s.Steps {
 			if _, err := choose(step, hosts, nil); err != nil {
@@ -126,7 +130,8 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 			}
 		}
 	}
-	if off := strings.Join(d.without, ", "); off != d.named {
+	off := heldUp(hosts)
+	if off != d.named {
 		d.named = off
 		d.Say("not in the steps, they change at the end: %s", cmp.Or(off, "no host any more"))
 	}
@@ -148,10 +153,18 @@ func (d *Steps) next(ctx context.Context, s *Status) error {
 	if err != nil {
 		return err
 	}
-	if !m.early() {
-		d.off = nil
-	}
 	return d.reach(ctx, s, m)
+}
+
+// heldUp lists the hosts that cannot take part at present, with the reason.
+func heldUp(hosts []Host) string {
+	var names []string
+	for _, h := range hosts {
+		if h.Why != "" {
+			names = append(names, fmt.Sprintf("%s (%s)", h.Name, h.Why))
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 // plan returns the next move, given the hosts that the next step adds by itself.
@@ -187,14 +200,7 @@ func (d *Steps) provedNothing(ctx context.Context, s *Status) bool {
 	}
 	all, err := d.askUses(ctx, s)
 	canary := all[s.Hosts[len(s.Hosts)-1]]
-	nothing := err == nil && !slices.ContainsFunc(tried, func(one set) bool { return !canary.keepsTextFor(one) })
-	d.off = map[string]bool{}
-	for _, h := range d.asked {
-		if nothing && !h.Known && h.Why != "" {
-			d.off[h.ID] = true
-		}
-	}
-	return nothing
+	return err == nil && !slices.ContainsFunc(tried, func(one set) bool { return !canary.keepsTextFor(one) })
 }
 
 func (d *Steps) warnOnce(warning string) {
@@ -293,8 +299,11 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 			return failure("the step took longer than %s: %s", s.Timeout, waits)
 		}
 		next := askEvery
-		if len(d.tried) > 0 && now.Sub(began) < readyWait { // many hosts may follow, one at a time
-			next = askEvery / 4
+		switch {
+		case !healthySince.IsZero():
+			next = min(next, s.Hold-time.Since(healthySince))
+		case failingSince.IsZero(): // most hosts load a change at once; a failing probe keeps its pace
+			next = min(next, max(soonest, now.Sub(began)/2))
 		}
 		if !pause.For(ctx, next) {
 			return ctx.Err()
@@ -311,7 +320,7 @@ func (d *Steps) poll(ctx context.Context, s *Status, fresh bool) (names []string
 	if err == nil {
 		hosts, _, err = d.readers(ctx, s)
 	}
-	if errors.Is(err, client.ErrUnreachable) || api.CodeOf(err) == api.CodeTimeout { // it may be starting again
+	if mayBeStarting(err) {
 		return nil, err.Error(), nil
 	}
 	for _, h := range hosts {
@@ -344,7 +353,7 @@ func (d *Steps) poll(ctx context.Context, s *Status, fresh bool) (names []string
 // Each heartbeat is a new value, which a host lacks for a moment. A host in the steps keeps its last state meanwhile. Otherwise a host
 // that has passed would restart the hold, and one that is not done would be skipped. That one is skipped if it still lags after readyWait.
 func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready bool, err error) {
-	hosts, ready, err = d.hosts(ctx, record.RolloutDir(s.Prefix))
+	hosts, ready, err = d.hosts(ctx, s, record.RolloutDir(s.Prefix))
 	if err != nil {
 		return nil, false, err
 	}
@@ -359,28 +368,48 @@ func (d *Steps) readers(ctx context.Context, s *Status) (hosts []Host, ready boo
 			hosts[i] = d.asked[at]
 		}
 	}
-	d.asked, d.without = hosts, nil
-	for _, h := range hosts {
-		if h.Why != "" {
-			d.without = append(d.without, fmt.Sprintf("%s (%s)", h.Name, h.Why))
-		}
-	}
+	d.asked = hosts
 	return hosts, ready, nil
 }
 
-// hosts returns the hosts that may read a prefix, and whether all that answer have all of it and are well.
-func (d *Steps) hosts(ctx context.Context, prefix string) (hosts []Host, ready bool, err error) {
-	answers, err := d.askWithout(ctx, &apiv1.RolloutRequest{Path: prefix}, d.off)
+// look asks the hosts how far they are with a prefix. The agent does not wait for hosts that are off, so look gives those in the steps
+// some time: they may only be restarting.
+func (d *Steps) look(ctx context.Context, s *Status, prefix string) (*apiv1.RolloutResponse, error) {
+	fellSilent := func(h *apiv1.HostProgress) bool {
+		return h.GetStage() == apiv1.Stage_STAGE_UNSPECIFIED && h.GetError() != "" && slices.Contains(s.Hosts, h.GetPeerId())
+	}
+	for end := time.Now().Add(answerWait); ; {
+		r, err := d.ask(ctx, &apiv1.RolloutRequest{Path: prefix})
+		if err != nil || !slices.ContainsFunc(r.GetHosts(), fellSilent) || time.Now().After(end) {
+			return r, err
+		}
+		if !pause.For(ctx, askEvery/4) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// hosts returns the hosts that may read a prefix, and whether all that answer have all of it, have nothing later, and are well.
+func (d *Steps) hosts(ctx context.Context, s *Status, prefix string) (hosts []Host, ready bool, err error) {
+	r, err := d.look(ctx, s, prefix)
+	if prefix == record.RolloutDir(s.Prefix) && r.GetPaths() > s.ownValues() {
+		if err := s.deleteLeftovers(ctx, d.Client); err != nil {
+			return nil, false, err
+		}
+		r, err = d.look(ctx, s, prefix)
+	}
 	if err != nil {
 		return nil, false, err
 	}
 	ready = true
-	for _, h := range answers {
+	for _, h := range r.GetHosts() {
 		host := Host{ID: h.GetPeerId(), Name: h.GetName(), Why: h.GetError(), Known: h.GetStage() > 0}
 		host.waiting, host.blocks = h.GetWaiting(), h.GetActivity().GetFailingHolder()
 		host.Able = host.Known && host.Why == "" && !h.GetUnmirrored()
 		host.Done = host.Able && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED
-		ready = ready && (!host.Known && host.Why != "" || host.Why == "" && h.GetStored() == h.GetPaths())
+		isOff := !host.Known && host.Why != ""
+		agrees := h.GetStored() == h.GetPaths() && h.GetVersion() <= r.GetVersion()
+		ready = ready && (isOff || (host.Why == "" && agrees))
 		hosts = append(hosts, host)
 	}
 	return hosts, ready, nil
@@ -395,10 +424,10 @@ func (d *Steps) heartbeat(ctx context.Context, s *Status) error {
 		return &api.Error{Code: api.CodeDenied, Message: "the policy does not let its author write all of " + s.Prefix + " any more", Err: err}
 	case err == nil && !strings.HasPrefix(e.Version, s.driver): // without the number of the path
 		return ErrOther
-	case s.State == Running && s.Host == d.Who && time.Since(s.Seen) < heartbeatEvery:
+	case s.Driver == d.driver(Running) && time.Since(s.Seen) < heartbeatEvery:
 		return nil
 	}
-	return d.writeDriver(ctx, s, Driver{Host: d.Who, State: Running})
+	return d.writeDriver(ctx, s, d.driver(Running))
 }
 
 func (d *Steps) writeDriver(ctx context.Context, s *Status, now Driver) error {
@@ -416,5 +445,5 @@ func (d *Steps) writeDriver(ctx context.Context, s *Status, now Driver) error {
 func (d *Steps) markWaiting(ctx context.Context, s *Status) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerWait)
 	defer cancel()
-	_ = d.writeDriver(ctx, s, Driver{Host: d.Who, State: Waiting}) // else they notice it after some minutes
+	_ = d.writeDriver(ctx, s, d.driver(Waiting)) // else they notice it after some minutes
 }

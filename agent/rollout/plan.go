@@ -67,6 +67,8 @@ type Driver struct {
 	Host  string `json:"host"` // that took the last step
 	State State  `json:"state"`
 	Why   string `json:"why,omitempty"`
+	// Probes says that the driver judges the steps with a probe. Its command is not stored: nobody else may choose what a driver runs.
+	Probes bool `json:"probes,omitempty"`
 }
 
 // State is how a rollout is getting on.

@@ -46,7 +46,8 @@ type Status struct {
 	Prefix string
 	Seen   time.Time // when its driver last wrote
 
-	plan, reached, driver string // versions
+	plan, reached, driver string // versions; those that this process has written lack the number of the path
+	ended                 string // the version of the last write, if this process has made it
 	coverage              coverage
 }
 
@@ -110,12 +111,22 @@ func invalid(prefix, at string) error {
 		Hint: "syncagent rollout stop " + shell.Quote(prefix) + " removes it", Err: ErrInvalid}
 }
 
+// CheckIdle returns an error if a rollout of a prefix is under way.
+func CheckIdle(ctx context.Context, c *client.Client, prefix string) error {
+	running, err := Get(ctx, c, prefix)
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		return nil
+	case err != nil || running.Ended():
+		return err
+	}
+	return &api.Error{Code: api.CodePrecondition, Message: "a rollout of " + prefix + " is under way, begun by " + running.Host,
+		Hint: fmt.Sprintf("see `syncagent rollout status %s`", shell.Quote(prefix))}
+}
+
 // Check returns an error if these changes cannot be rolled out now: there are too many, or another rollout is in the way.
 func Check(ctx context.Context, c *client.Client, prefix string, changes []Change) error {
-	if running, err := Get(ctx, c, prefix); err == nil && !running.Ended() {
-		return &api.Error{Code: api.CodePrecondition, Message: "a rollout of " + prefix + " is under way, begun by " + running.Host,
-			Hint: fmt.Sprintf("see `syncagent rollout status %s`", shell.Quote(prefix))}
-	} else if err != nil && !errors.Is(err, client.ErrNotFound) {
+	if err := CheckIdle(ctx, c, prefix); err != nil {
 		return err
 	}
 	if len(changes) > MaxChanges {
@@ -131,29 +142,31 @@ func Check(ctx context.Context, c *client.Client, prefix string, changes []Chang
 		}
 		break
 	}
-	if err := checkKnown(ctx, c, prefix, changes); err != nil {
+	var paths []string
+	for _, change := range changes {
+		paths = append(paths, change.Path)
+	}
+	if err := checkKnown(ctx, c, prefix, paths); err != nil {
 		return err
 	}
-	return checkOthers(ctx, c, changes)
+	return checkOthers(ctx, c, paths, func(*Status) bool { return true })
 }
 
 // checkKnown returns an error unless the agent shows the newest version of every path that changes. The plan names the versions that it
 // replaces, and hosts that have another one would not take the change.
-func checkKnown(ctx context.Context, c *client.Client, prefix string, changes []Change) error {
-	r := &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL}
-	for _, change := range changes {
-		r.Paths = append(r.Paths, change.Path)
-	}
+func checkKnown(ctx context.Context, c *client.Client, prefix string, paths []string) error {
+	r := &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL, Paths: paths}
 	complete := func(gaps *apiv1.Gaps) error { return api.IncompleteError(prefix, gaps) }
 	_, err := c.CheckedEntries(ctx, r, complete, func(*apiv1.Entry) error { return nil })
 	return err
 }
 
 // checkOthers returns an error if a rollout of another prefix changes one of the same paths: hosts show the change of only one.
-func checkOthers(ctx context.Context, c *client.Client, changes []Change) error {
+// It ignores the rollouts for which counts returns false.
+func checkOthers(ctx context.Context, c *client.Client, paths []string, counts func(*Status) bool) error {
 	others := map[string]*Status{} // by prefix; nil: none that could be in the way
-	for _, change := range changes {
-		for at, prefix := "", change.Path; prefix != at; {
+	for _, changed := range paths {
+		for at, prefix := "", changed; prefix != at; {
 			at, prefix = prefix, path.Dir(prefix)
 			other, known := others[prefix]
 			if !known {
@@ -164,8 +177,8 @@ func checkOthers(ctx context.Context, c *client.Client, changes []Change) error 
 				}
 				others[prefix] = other // nil also where the caller may not read
 			}
-			if other != nil && other.changes(change.Path) {
-				return &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("a rollout of %s, begun by %s, changes %s, too", prefix, other.Host, change.Path),
+			if other != nil && counts(other) && other.changes(changed) {
+				return &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("a rollout of %s, begun by %s, changes %s, too", prefix, other.Host, changed),
 					Hint: fmt.Sprintf("wait for its end, see `syncagent rollout status %s`", shell.Quote(prefix))}
 			}
 		}
@@ -178,11 +191,26 @@ func (s *Status) changes(at string) bool {
 	return slices.ContainsFunc(s.Changes, func(r Replacement) bool { return path.Join(s.Prefix, r.Path) == at })
 }
 
+// paths returns the paths that change.
+func (s *Status) paths() (paths []string) {
+	for _, c := range s.Changes {
+		paths = append(paths, record.Join(s.Prefix, c.Path))
+	}
+	return paths
+}
+
+// hasPlan reports whether a version at PlanPath is the plan of this rollout.
+func (s *Status) hasPlan(version string) bool { return strings.HasPrefix(version, s.plan) }
+
 // Only reports whether a path is all that changes.
 func (s *Status) Only(at string) bool { return len(s.Changes) == 1 && s.changes(at) }
 
-// Begin writes a change that no host takes yet. Who names the caller.
-func Begin(ctx context.Context, c *client.Client, prefix, who string, plan Plan, changes []Change) (*Status, error) {
+// Begin writes a change that no host takes yet, for Take to continue with.
+func (d *Steps) Begin(ctx context.Context, prefix string, plan Plan, changes []Change) (*Status, error) {
+	c, idle := d.Client, client.IfAbsent()
+	if last, err := c.Get(ctx, DriverPath(prefix)); err == nil { // Check reports any error
+		idle = client.IfVersion(last.Version)
+	}
 	if err := Check(ctx, c, prefix, changes); err != nil {
 		return nil, err
 	}
@@ -206,11 +234,16 @@ func Begin(ctx context.Context, c *client.Client, prefix, who string, plan Plan,
 		}
 	}
 	ops = append(ops, client.Put(PlanPath(prefix), toJSON(plan)), client.Put(ReachedPath(prefix), toJSON(Reached{Hosts: []string{}})),
-		client.Put(DriverPath(prefix), toJSON(Driver{Host: who, State: Running})))
-	if _, err := c.Batch(ctx, ops...); err != nil {
+		client.Put(DriverPath(prefix), toJSON(d.driver(Running)), idle))
+	v, err := c.Batch(ctx, ops...)
+	if errors.Is(err, client.ErrPrecondition) {
+		return nil, cmp.Or(CheckIdle(ctx, c, prefix), err)
+	}
+	if err != nil {
 		return nil, err
 	}
-	return Get(ctx, c, prefix)
+	// The store may show the rollout of another host by now, so the status is not read from it.
+	return &Status{Plan: plan, Driver: d.driver(Running), Prefix: prefix, Seen: time.Now(), plan: v, reached: v, driver: v}, nil
 }
 
 // modeOf returns the mode of a new value: its own, or that of the path.
@@ -279,7 +312,8 @@ func (s *Status) end(ctx context.Context, c *client.Client, ops []client.Op, out
 			ops = append(ops, client.Delete(e.Path, client.AllowMissing()))
 		}
 	}
-	_, err := c.Batch(ctx, ops...)
+	v, err := c.Batch(ctx, ops...)
+	s.ended = v
 	return s.unlessEnded(ctx, c, err)
 }
 
@@ -289,7 +323,7 @@ func (s *Status) unlessEnded(ctx context.Context, c *client.Client, err error) e
 		return err
 	}
 	plan, failed := c.Get(ctx, PlanPath(s.Prefix))
-	if errors.Is(failed, client.ErrNotFound) || failed == nil && plan.Version != s.plan {
+	if errors.Is(failed, client.ErrNotFound) || (failed == nil && !s.hasPlan(plan.Version)) {
 		return ErrOther
 	}
 	return err

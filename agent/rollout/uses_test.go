@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -19,11 +20,10 @@ func (interruptedKV) Rollout(context.Context, *connect.Request[apiv1.RolloutRequ
 	return nil, context.Canceled
 }
 
-func TestRolloutEndsAlthoughItsLastQuestionFails(t *testing.T) {
+func TestRolloutWhoseLastQuestionFailsIsUnconfirmed(t *testing.T) {
 	t.Parallel()
 	d := &Steps{Client: &client.Client{KV: interruptedKV{}}}
-	got := d.findBystanders(t.Context(), &Status{}, []Host{{ID: "1", Name: "web1", Why: "not connected"}})
-	if len(got) != 2 || got[0] != "web1 (not connected)" || !strings.Contains(got[1], "could not be asked") {
-		t.Errorf("it names %q", got)
+	if err := d.awaitBystanders(t.Context(), &Status{}); !errors.Is(err, ErrUnconfirmed) || !strings.Contains(err.Error(), "could not be asked") {
+		t.Errorf("it ends with %v", err)
 	}
 }

@@ -157,9 +157,10 @@ func TestG16_NoFileOfAnyHostHasAnErasedValue(t *testing.T) {
 	putFrom(a, "/app/large", s.of(64)+padding+s.of(64))
 	c.MustPut("/app/blind", own.of(64))
 	plan := rollout.Plan{Steps: []string{"all"}, Hold: time.Millisecond, Timeout: process.Patience}
-	state, err := rollout.Begin(t.Context(), a.Client, "/app/rolled", "a", plan, []rollout.Change{{Path: "/app/rolled/out", Value: []byte(s.of(64))}})
+	steps := &rollout.Steps{Client: a.Client, Who: "a", Say: t.Logf}
+	state, err := steps.Begin(t.Context(), "/app/rolled", plan, []rollout.Change{{Path: "/app/rolled/out", Value: []byte(s.of(64))}})
 	if err == nil {
-		err = (&rollout.Steps{Client: a.Client, Who: "a", Say: t.Logf}).Take(t.Context(), state)
+		err = steps.Take(t.Context(), state)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -94,7 +94,7 @@ func TestG13_KilledAndCutOffDuringRollouts(t *testing.T) {
 		}()
 		plan := rollout.Plan{Steps: []string{"1", "2", "all"}, Hold: 300 * time.Millisecond, Timeout: process.Patience}
 		client := driver.Client
-		s, err := rollout.Begin(ctx, client, "/conf", "a", plan, []rollout.Change{{Path: "/conf/a", Value: []byte(text)}})
+		s, err := (&rollout.Steps{Client: client, Who: "a"}).Begin(ctx, "/conf", plan, []rollout.Change{{Path: "/conf/a", Value: []byte(text)}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -88,23 +88,44 @@ func (o *stepOptions) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.probe, "probe", "", "shell `COMMAND` that has to succeed on this host after each step; $SYNCAGENT_HOSTS names the hosts that have the change")
 }
 
-// waysOn returns the hint for a rollout whose command was interrupted.
-func (o *stepOptions) waysOn(prefix string) string {
-	quotedArgs := shell.Quote(prefix) + o.signing.QuotedKeyFlag()
-	hint := fmt.Sprintf("`syncagent rollout continue %[1]s` takes the next steps, `syncagent rollout stop %[1]s` takes the change back", quotedArgs)
-	if o.probe != "" {
-		hint += "\ngive --probe to continue again: it is not remembered"
+func (o *stepOptions) checkProbe() error {
+	if o.probe != "" && strings.TrimSpace(o.probe) == "" {
+		return cli.Usagef("--probe has no command")
 	}
-	return hint
+	return nil
 }
 
-// takeSteps drives a rollout to its end.
-func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollout.Status, o stepOptions) error {
-	d := rollout.Steps{Client: agent, Who: agentName(ctx, env), Say: env.Note, Warn: env.Warn}
+// waysOn returns the hint for a rollout whose command was interrupted.
+func (o *stepOptions) waysOn(prefix string) string {
+	return waysOn(shell.Quote(prefix)+o.signing.QuotedKeyFlag(), o.probe != "")
+}
+
+func waysOn(quotedArgs string, probes bool) string {
+	probe := ""
+	if probes {
+		probe = " --probe COMMAND"
+	}
+	return fmt.Sprintf("`syncagent rollout continue %[1]s%[2]s` takes the next steps, `syncagent rollout stop %[1]s` takes the change back", quotedArgs, probe)
+}
+
+// newDriver returns what takes the steps.
+func (o *stepOptions) newDriver(ctx context.Context, env *cli.Env, agent *client.Client) *rollout.Steps {
+	d := &rollout.Steps{Client: agent, Who: agentName(ctx, env), Say: env.Note, Warn: env.Warn}
 	if o.probe != "" {
 		d.Probe = shellProbe(env, o.probe)
 	}
+	return d
+}
+
+// takeSteps drives a rollout to its end.
+func takeSteps(ctx context.Context, env *cli.Env, d *rollout.Steps, s *rollout.Status, o stepOptions) error {
 	err := d.Take(ctx, s)
+	if errors.Is(err, rollout.ErrOther) && len(s.Hosts) == 0 { // another one has begun at the same time
+		if busy := rollout.CheckIdle(ctx, d.Client, s.Prefix); api.CodeOf(busy) == api.CodePrecondition {
+			return busy
+		}
+	}
+	howFar := "`syncagent hosts " + shell.Quote(s.Prefix) + "` shows how far the hosts are"
 	switch {
 	case err == nil && len(d.Without()) > 0:
 		env.Note("done: the change is stored, but the rollout has not seen it work on %s", strings.Join(d.Without(), ", "))
@@ -112,6 +133,10 @@ func takeSteps(ctx context.Context, env *cli.Env, agent *client.Client, s *rollo
 	case err == nil:
 		env.Note("done: all hosts have the change")
 		return nil
+	case errors.Is(err, rollout.ErrUnconfirmed) && ctx.Err() != nil:
+		return api.Errorf("interrupted", "interrupted: the change is stored, and goes on to any host outside the steps").WithHint("%s", howFar)
+	case errors.Is(err, rollout.ErrUnconfirmed):
+		return api.Errorf(api.CodeReplicas, "%v", err).WithHint("the values stay; %s, and `syncagent status` on a host shows the cause", howFar)
 	case errors.Is(err, rollout.ErrTakenBack) && s.Begun == 0:
 		return api.Errorf("taken_back", "%w", err).WithHint("no host had it yet")
 	case errors.Is(err, rollout.ErrTakenBack):

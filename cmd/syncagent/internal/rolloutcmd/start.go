@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +36,8 @@ func Start(env *cli.Env) *cobra.Command {
 		Use:   "start PREFIX --from DIR",
 		Short: "Change files on a few hosts first, then on all",
 		Long: `Deploy a change in steps: first on a few canary hosts, then on more, then on all. If a step fails,
-all hosts get their old files again, and the exit code is 6.`,
+all hosts get their old files again, and the exit code is 6. After the last step, the values are
+stored. If a host that took no part in the steps then refuses them, they stay, and the exit code is 7.`,
 		Example: `  # To web1, then to a tenth of the hosts, then to all
   syncagent rollout start /conf/nginx --from ./nginx --steps web1,10%,all
 
@@ -68,13 +68,10 @@ func (o *startOptions) check() (err error) {
 	if err != nil {
 		return cli.Usagef("%v", err)
 	}
-	if o.probe != "" && strings.TrimSpace(o.probe) == "" {
-		return cli.Usagef("--probe has no command")
-	}
 	if o.Hold < 0 || o.Timeout <= o.Hold {
 		return cli.Usagef("--step-timeout must be longer than --hold")
 	}
-	return nil
+	return o.checkProbe()
 }
 
 func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) error {
@@ -123,12 +120,13 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	if o.dryRun {
 		return nil
 	}
-	s, err := rollout.Begin(ctx, agent, prefix, agentName(ctx, env), o.Plan, changes)
+	d := o.newDriver(ctx, env, agent)
+	s, err := d.Begin(ctx, prefix, o.Plan, changes)
 	if err != nil {
 		env.IfInterrupted("the rollout may have begun, but no host has the change", o.waysOn(prefix))
 		return mayNotWrite(prefix, err)
 	}
-	return takeSteps(ctx, env, agent, s, o.stepOptions)
+	return takeSteps(ctx, env, d, s, o.stepOptions)
 }
 
 // explain names the rule that a preview lacks.

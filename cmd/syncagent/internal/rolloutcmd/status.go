@@ -37,6 +37,7 @@ func runStatus(ctx context.Context, env *cli.Env, args []string) error {
 	names := hostNames(ctx, env, s.Hosts)
 	result := map[string]any{
 		"prefix": s.Prefix, "state": s.State, "driver": s.Host, "seen": s.Seen, "changes": len(s.Changes), "steps": s.Steps, "begun": s.Begun, "hosts": names,
+		"probe": s.Probes,
 	}
 	if s.Why != "" {
 		result["why"] = s.Why
@@ -58,7 +59,7 @@ func printRollout(env *cli.Env, s *rollout.Status, hosts []string) {
 		return
 	}
 	fmt.Fprintf(env.Stdout, "driver   none since %s; the last was %s\n", seen, s.Host)
-	env.Hint("`syncagent rollout continue %s` takes the next steps, `syncagent rollout stop %s` takes the change back", shell.Quote(s.Prefix), shell.Quote(s.Prefix))
+	env.Hint("%s", waysOn(shell.Quote(s.Prefix), s.Probes))
 }
 
 // hostNames returns the names of hosts, or their peer IDs where the agent does not know them. It needs no right to see the policy.

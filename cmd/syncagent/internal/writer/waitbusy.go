@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
 
@@ -51,10 +52,11 @@ func advanced(before, now *apiv1.WaitResponse) bool {
 
 // anyBusy reports whether a host checks, reloads or probes. Hosts that were not named count too: one of them may be the canary.
 func (a *awaiting) anyBusy(ctx context.Context, r *apiv1.WaitResponse, paths []string) bool {
-	busy := map[string]bool{}
+	busy, behindRollout := map[string]bool{}, map[string]bool{}
 	for _, h := range r.GetHosts() {
 		if h.GetError() == "" && h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED {
-			busy[h.GetPeerId()] = true
+			wait, _ := progress.ParseWaitsForTurn(h.GetWaiting())
+			busy[h.GetPeerId()], behindRollout[h.GetPeerId()] = true, wait.Kind == progress.WaitRollout
 		}
 	}
 	if len(busy) == 0 {
@@ -62,7 +64,8 @@ func (a *awaiting) anyBusy(ctx context.Context, r *apiv1.WaitResponse, paths []s
 	}
 	fleet, _ := cli.Ask(ctx, a.env, a.agent.Fleet.Hosts, &apiv1.HostsRequest{}) // without an answer, no host is known to be stuck
 	for _, h := range fleet.GetHosts() {
-		if isStuck(h.GetReport(), paths) {
+		abandoned := behindRollout[h.GetPeerId()] && slices.ContainsFunc(h.GetReport().GetAlarms(), isOverdue) // it may have another prefix
+		if abandoned || isStuck(h.GetReport(), paths) {
 			delete(busy, h.GetPeerId())
 		}
 	}
@@ -75,5 +78,7 @@ func isStuck(report *apiv1.HostReport, paths []string) bool {
 		return slices.ContainsFunc(paths, func(path string) bool { return record.Covers(cmp.Or(prefix, "/"), path) })
 	}
 	return slices.ContainsFunc(report.GetLockWaits(), func(w *apiv1.LockWait) bool { return covers(w.GetPrefix()) }) ||
-		slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.MirrorOverdue && covers(a.GetPrefix()) })
+		slices.ContainsFunc(report.GetAlarms(), func(a *apiv1.Alarm) bool { return isOverdue(a) && covers(a.GetPrefix()) })
 }
+
+func isOverdue(a *apiv1.Alarm) bool { return a.GetCode() == alarmcode.MirrorOverdue }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
 )
@@ -12,6 +13,8 @@ import (
 type result struct {
 	hosts   map[string]hostResult
 	changed bool // the command has written something
+	// overwritten says that a host showed a later write at one of the paths. That satisfies a wait, so the host may never have had the change.
+	overwritten bool
 }
 
 type hostResult struct {
@@ -45,6 +48,14 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 	}
 }
 
+// noteLater takes the answer about the paths of one of the command's own writes.
+func (res *result) noteLater(r *apiv1.WaitResponse, write string) {
+	isLater := func(h *apiv1.HostProgress) bool {
+		return h.GetVersion() > write && !strings.HasPrefix(h.GetVersion(), write)
+	}
+	res.overwritten = res.overwritten || slices.ContainsFunc(r.GetHosts(), isLater)
+}
+
 // text is empty if no host was seen to reach the stage.
 func (res *result) text(stage apiv1.Stage) string {
 	reached, reloaded, unknown := 0, 0, false
@@ -64,6 +75,8 @@ func (res *result) text(stage apiv1.Stage) string {
 		return ""
 	case !res.changed:
 		return "nothing has changed, and " + hostsHave(reached) + " the values"
+	case res.overwritten:
+		return "a later write has replaced the change or a part of it: " + hostsHave(reached) + " one or the other"
 	case stage == apiv1.Stage_STAGE_STORED:
 		return hostsHave(reached) + " stored the change"
 	case reloaded == 0, unknown:
