@@ -65,7 +65,9 @@ func checkUnit(t *testing.T, unit string) {
 	if !strings.Contains(read(t, unit), "\nRestart=always\n") {
 		t.Error("the unit stays down after a signal such as SIGPIPE")
 	}
-	checkStop(t, read(t, unit))
+	if regexp.MustCompile(`(?m)^(ExecStop|KillMode)=`).MatchString(read(t, unit)) {
+		t.Error("the unit needs the default KillMode=, and no ExecStop=, which would run before that of a user's drop-in")
+	}
 }
 
 func checkExposure(t *testing.T, unit, threshold string) {
@@ -79,11 +81,11 @@ func checkExposure(t *testing.T, unit, threshold string) {
 	}
 }
 
-// checkStop requires that a unit lets its main process end before other processes get a signal, and that this signal is SIGTERM.
-func checkStop(t *testing.T, unit string) {
-	line := regexp.MustCompile(`(?m)^ExecStop=-/bin/sh -c '(.*)'$`).FindStringSubmatch(unit)
-	if line == nil || strings.Contains(unit, "\nKillMode=") {
-		t.Fatal("the unit needs ExecStop=, and the default KillMode=")
+// TestStop requires that the units let their main process end before other processes get a signal.
+func TestStop(t *testing.T) {
+	line := regexp.MustCompile(`(?m)^\[Service\]\nExecStop=-/bin/sh -c '(.*)'$`).FindStringSubmatch(read(t, "stop.conf"))
+	if line == nil {
+		t.Fatal("the drop-in has no ExecStop=")
 	}
 	ended := filepath.Join(t.TempDir(), "ended")
 	service := exec.CommandContext(t.Context(), "sh", "-c", `trap 'sleep 0.05; : > "$0"; exit' TERM; echo; while :; do sleep 0.01; done`, ended)

@@ -34,10 +34,10 @@ host ends up with the same data, as values and as files. Nobody is the leader.'
 # stage lays the files out as they lie on a host. All kinds of package hold the same ones.
 stage() {
 	put 755 "$program" usr/bin/syncagent
-	put 644 configs/syncagent.service usr/lib/systemd/system/syncagent.service
-	put 644 configs/syncagent-mirror@.service usr/lib/systemd/system/syncagent-mirror@.service
-	put 644 configs/syncagent-render@.service usr/lib/systemd/system/syncagent-render@.service
-	put 644 configs/syncagent-services.service usr/lib/systemd/system/syncagent-services.service
+	for unit in syncagent syncagent-mirror@ syncagent-render@ syncagent-services; do
+		put 644 "configs/$unit.service" "usr/lib/systemd/system/$unit.service"
+		put 644 configs/stop.conf "usr/lib/systemd/system/$unit.service.d/~stop.conf"
+	done
 	put 644 configs/syncagent.preset usr/lib/systemd/system-preset/90-syncagent.preset
 	put 644 configs/syncagent.sysusers usr/lib/sysusers.d/syncagent.conf
 	put 755 configs/acme-hook usr/share/syncagent/acme-hook
@@ -180,6 +180,7 @@ if [ \$1 -ge 1 ]; then $restart; else $name_secrets; fi
 %files
 %defattr(-,root,root)
 %dir /etc/syncagent
+%dir /usr/lib/systemd/system/syncagent*.service.d
 %config(noreplace) %attr(0600,root,root) /etc/syncagent/syncagent.yaml
 $(cd "$root" && find usr -type f | sed -e 's|^|/|' -e 's|.*/LICENSE$|%license &|' -e 's|.*/licenses.txt$|%license &|' -e 's|^/usr/share/doc/|%doc &|' | LC_ALL=C sort)
 END

@@ -59,6 +59,8 @@ func TestPackages(t *testing.T) {
 			for _, row := range append(p.rows,
 				`/usr/lib/systemd/system/syncagent.service\n`, `/usr/lib/systemd/system/syncagent-mirror@.service\n`,
 				`/usr/lib/systemd/system/syncagent-render@.service\n`, `/usr/lib/systemd/system-preset/90-syncagent.preset\n`,
+				`/syncagent.service.d/~stop.conf\n`, `/syncagent-mirror@.service.d/~stop.conf\n`,
+				`/syncagent-render@.service.d/~stop.conf\n`, `/syncagent-services.service.d/~stop.conf\n`,
 				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`,
 				`/usr/share/bash-completion/completions/syncagent\n`, `/usr/share/doc/syncagent/syncagent.yaml\n`,
 				`/usr/share/fish/vendor_completions.d/syncagent.fish\n`, `/usr/share/doc/syncagent/completion.ps1\n`,

@@ -278,7 +278,7 @@ if [ -d /mnt/root/etc/cloud ]; then
 fi
 if [ "$4" = true ]; then
 	for unit in syncagent syncagent-mirror@ syncagent-render@ syncagent-services; do
-		mkdir "/mnt/root/lib/systemd/system/$unit.service.d"
+		mkdir -p "/mnt/root/lib/systemd/system/$unit.service.d"
 		printf '[Service]\nSystemCallFilter=~fchmodat2\n' >"/mnt/root/lib/systemd/system/$unit.service.d/older.conf"
 	done
 fi
