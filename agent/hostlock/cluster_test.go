@@ -125,7 +125,7 @@ func (h *host) start() {
 
 // request sends one request of the host's mirror.
 func (h *host) request(need apiv1.LockRequest_Need) *apiv1.LockAnswer {
-	answer, err := h.locks.Serve(h.t.Context(), &apiv1.LockRequest{Prefix: testLock, Dir: testDir, Need: need})
+	answer, err := h.locks.Serve(h.t.Context(), &apiv1.LockRequest{Prefix: testLock, Dir: testDir, Need: need}, Purpose{})
 	if err != nil {
 		h.t.Error(err)
 	}

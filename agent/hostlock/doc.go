@@ -4,7 +4,8 @@
 // Each host keeps one value for each lock in the store, which says whether it is idle, asks for the lock or holds it.
 //
 // A user of a lock is a mirror, a template, or a trial: the test of a new services file (docs/services.md). While one user has the lock,
-// the host's other users get it at once. The host gives it back when all are done. Nothing expires, since a silent host may be restarting.
+// the host's other users get it too, unless a command could then disturb a probe (share.go). The host gives it back when all that have it
+// are done. Nothing expires, since a silent host may be restarting.
 //
 // # The path of a request
 //

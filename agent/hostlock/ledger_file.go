@@ -33,6 +33,7 @@ func (u *userRecord) saved() savedUser {
 // restored returns the user after a restart of the agent. It counts as just seen, so that it has time to send its next request.
 func (s savedUser) restored() *userRecord {
 	u := &userRecord{dir: s.Dir, journal: s.Journal, trial: s.Trial, skipsForAll: s.Skips, grant: s.Grant, seen: time.Now()}
+	u.purpose = &Purpose{Probes: true} // until its next request
 	switch {
 	case s.Holds:
 		u.state = userHolds

@@ -24,8 +24,8 @@ const (
 	answerDelay = time.Second
 )
 
-// Serve answers the request of a user. It waits up to a second for a lock that is wanted.
-func (b *ledger) Serve(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockAnswer, error) {
+// Serve answers the request of a user, given what the store says about its purpose. It waits up to a second for a lock that is wanted.
+func (b *ledger) Serve(ctx context.Context, r *apiv1.LockRequest, purpose Purpose) (*apiv1.LockAnswer, error) {
 	prefix, err := record.CleanPrefix(r.GetPrefix())
 	doneWithAll := r.GetPrefix() == "" && r.GetNeed() == apiv1.LockRequest_NEED_DONE
 	if err != nil || r.GetDir() == "" || (prefix == "/" && !doneWithAll) || record.Reserved(prefix) {
@@ -36,7 +36,7 @@ func (b *ledger) Serve(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockAn
 		return &apiv1.LockAnswer{}, nil
 	}
 	for late := time.After(answerDelay); ; {
-		answer, changed, err := b.answer(prefix, r)
+		answer, changed, err := b.answer(prefix, r, &purpose)
 		if err != nil || answer.GetGranted() || r.GetNeed() != apiv1.LockRequest_NEED_WANT {
 			return answer, err
 		}
@@ -69,13 +69,14 @@ func (b *ledger) done(prefix string, r *apiv1.LockRequest) {
 // without a grant. The skip of a trial grants the lock to all users that want it, since the trial waits for their commands.
 //
 // A user that holds the lock or is forced may have stopped its application (mayBeDown), so it blocks the other hosts.
-func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswer, changed <-chan struct{}, _ error) {
+func (b *ledger) answer(prefix string, r *apiv1.LockRequest, purpose *Purpose) (_ *apiv1.LockAnswer, changed <-chan struct{}, _ error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	l, u, err := b.senderOf(prefix, r)
 	if err != nil {
 		return nil, nil, err
 	}
+	u.purpose = purpose
 	before := *u
 	u.wants = r.GetNeed() == apiv1.LockRequest_NEED_WANT
 	skips := r.GetNeed() == apiv1.LockRequest_NEED_SKIP
@@ -83,7 +84,9 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswe
 	// A host that has the lock does not lend it before its first round, without the policy's permission, or while it leaves the network.
 	canLend := l.held && l.state == lockReady && b.leaving == 0
 	trialSkips := l.anyUser(func(u *userRecord) bool { return u.skipsForAll })
+	keptOut := canLend && u.wants && !u.mayBeDown() && !trialSkips && l.keepsOut(u)
 	switch {
+	case keptOut:
 	case canLend && (u.wants || skips || u.isForced()):
 		u.apply(lockLent)
 	case skips, trialSkips && u.wants:
@@ -101,6 +104,9 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest) (_ *apiv1.LockAnswe
 	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.grant}
 	if !granted {
 		answer.Why, answer.Blocked = l.why, l.blockedByOther
+	}
+	if keptOut {
+		answer.Why = restartlock.Hindered(prefix, "another mirror of this host has it until its commands and its probe have ended", "")
 	}
 	err = b.save()
 	if err != nil && !before.mayBeDown() { // the file lacks this user, so a crash would give the lock back while its command runs

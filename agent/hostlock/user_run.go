@@ -33,6 +33,8 @@ type UserOptions struct {
 	Journal func() string
 	// Use returns what the mirror is doing at present.
 	Use func() restartlock.Use
+	// Purpose returns what the mirror's commands are for, or nil.
+	Purpose func() *apiv1.LockPurpose
 	// Ask sends a request to the agent.
 	Ask func(context.Context, *apiv1.LockRequest) (*apiv1.LockAnswer, error)
 	// Log gets each new reason of a wait.
@@ -56,6 +58,9 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 		isNews := r.GetNeed() != told.GetNeed() || r.GetFails() != told.GetFails()
 		if waits || isNews || time.Since(toldAt) >= repeatInterval {
 			r.Dir = o.Dir()
+			if r.GetNeed() != apiv1.LockRequest_NEED_DONE {
+				r.Purpose = o.Purpose()
+			}
 			answer, err := o.Ask(ctx, r)
 			granted = u.noteAnswer(r.GetNeed(), answer, err)
 			told, toldAt = r, time.Now()

@@ -1,6 +1,7 @@
 package hostlock
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -36,8 +37,11 @@ func TestG17_UserTakesTheLockForACommandAndGivesItBack(t *testing.T) {
 		running.Go(func() {
 			u.Run(t.Context(), UserOptions{
 				Dir: func() string { return testDir }, Journal: func() string { return "j1" },
-				Use: func() (now restartlock.Use) { web1.change(func() { now = use }); return now },
-				Ask: web1.locks.Serve,
+				Use:     func() (now restartlock.Use) { web1.change(func() { now = use }); return now },
+				Purpose: func() *apiv1.LockPurpose { return &apiv1.LockPurpose{} },
+				Ask: func(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockAnswer, error) {
+					return web1.locks.Serve(ctx, r, Purpose{})
+				},
 				Log: slog.New(slog.DiscardHandler),
 			})
 		})

@@ -2,15 +2,18 @@ package mirrors
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/hostlock"
+	"syncagent/agent/kv"
 	"syncagent/agent/staging"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/sync/mirror"
 )
 
 // This file gives package hostlock, which takes the restart locks of this host, what it needs from the agent: the store, the network, the
@@ -52,6 +55,47 @@ func (s *Set) lockedMirrors() (all []hostlock.Mirror) {
 		}
 	}
 	return all
+}
+
+// serveLock answers a user of a restart lock.
+func (s *Set) serveLock(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockAnswer, error) {
+	if n := len(r.GetPurpose().GetValues()); n > wavesPaths {
+		return nil, kv.BadRequest("lock: want at most %d values, not %d", wavesPaths, n)
+	}
+	change, err := waitingOf(r.GetPurpose().GetValues())
+	if err != nil {
+		return nil, err
+	}
+	purpose := hostlock.Purpose{AnyWrite: r.GetPurpose() == nil, Probes: r.GetPurpose().GetProbes()}
+	if len(change) > 0 {
+		purpose.Writes, purpose.AnyWrite = writesBehind(s.o.Store, change)
+	}
+	return s.waves.locks.Serve(ctx, r, purpose)
+}
+
+// writesBehind returns the writes that have led to a change, also those whose versions it skips. Unknown says that there is a removal
+// without a delete in the store, as that of a rollout.
+func writesBehind(store staging.Store, change []mirror.Planned) (writes []record.ID, unknown bool) {
+	snap, err := store.Snapshot()
+	if err != nil {
+		return nil, true // the agent stops
+	}
+	defer snap.Close()
+	found := map[record.ID]bool{}
+	for _, p := range change {
+		explained := !p.Version.IsZero()
+		if explained {
+			found[p.Version.Write] = true
+		}
+		history, _ := snap.History(p.Path, false) // without it, only the newest write is known
+		for _, item := range history {
+			if item.Version.Compare(p.Had) > 0 && (p.Version.IsZero() || item.Version.Compare(p.Version) < 0) {
+				found[item.Version.Write], explained = true, true
+			}
+		}
+		unknown = unknown || !explained
+	}
+	return slices.Collect(maps.Keys(found)), unknown
 }
 
 // addLockNote adds a note to the status of a mirror if it keeps other hosts from its lock, or if another host blocks that lock.

@@ -3,9 +3,13 @@ package mirrors
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/hostlock"
+	"syncagent/agent/kv"
+	"syncagent/sync/mirror"
 )
 
 // This file connects a mirror that has the setting restart_lock with its hostlock.User, which gets that lock from the agent. It runs in
@@ -20,9 +24,21 @@ func (one *Mirror) runLock(ctx context.Context) {
 		Dir:     func() string { return one.Status().Dir },
 		Journal: func() string { return one.Identity().Journal },
 		Use:     one.LockUse,
+		Purpose: one.lockPurpose,
 		Ask:     one.askLock,
 		Log:     one.log,
 	})
+}
+
+// lockPurpose returns what the commands of the mirror are for. One that does not run has none, so it keeps no repair from its host.
+func (one *Mirror) lockPurpose() *apiv1.LockPurpose {
+	state := one.Status().State
+	if !one.runs() || state == mirror.StateHalted || state == mirror.StateFailing {
+		return nil
+	}
+	change := one.LockedChange()
+	sortNewestFirst(change)
+	return &apiv1.LockPurpose{Values: waitingValues(remembered(change)), Probes: one.times.probe > 0}
 }
 
 // askLock sends a request about the lock to the agent.
@@ -31,5 +47,10 @@ func (one *Mirror) askLock(ctx context.Context, r *apiv1.LockRequest) (*apiv1.Lo
 		return nil, api.Errorf(api.CodePrecondition, "the mirror has no agent on this host")
 	}
 	answer, err := one.prepare(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Lock: r}})
+	if e := kv.ErrorOf(err); e != nil && e.Code == api.CodeBadRequest && r.GetPurpose() != nil { // 0.9.0 lends its lock to all users at once
+		r = proto.CloneOf(r)
+		r.Purpose = nil
+		return one.askLock(ctx, r)
+	}
 	return answer.GetLock(), namingRight(err)
 }

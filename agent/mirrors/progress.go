@@ -210,7 +210,9 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 
 // awaitsRollout reports whether a fault only says that a change is held back until a rollout ends. Nothing has failed then, and the
 // change goes on without anybody's help.
-func awaitsRollout(fault string) bool { return fault != "" && progress.ParseWait(fault).Kind == progress.WaitRollout }
+func awaitsRollout(fault string) bool {
+	return fault != "" && progress.ParseWait(fault).Kind == progress.WaitRollout
+}
 
 // concerns reports whether the fault of a file is about the version in the question, or a later one. The fault of a stopped removal has
 // no version. It is none for a value that replaces that removal. No fault of a template has a version, so there only a rollout is sure to

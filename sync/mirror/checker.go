@@ -93,7 +93,7 @@ func (c *checker) checkPlaced(ctx context.Context, p plan.Plan) error {
 		}
 	}
 	c.lockCheck.beforeCheck()
-	return c.judge(ctx, c.commands.checkLive(ctx, plan.Paths(p.Changes())))
+	return c.judge(ctx, c.commands.checkInPlace(ctx, plan.Paths(p.Changes())))
 }
 
 // judge records the result of a check.

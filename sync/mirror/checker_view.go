@@ -27,7 +27,7 @@ func (c *checker) runOn(ctx context.Context, next proposal) (check.Outcome, erro
 	}
 	job := c.commands.job(c.o.Check, plan.Paths(next.plan.Changes()))
 	job.Runner = c.withPresentTimes(job.Runner, next.files)
-	return job.Staged(ctx, c.describe(next))
+	return job.Staged(ctx, c.commands.describe(next))
 }
 
 // withPresentTimes returns a runner during whose runs staged files have the present time. Make skips a file that is older than its
@@ -46,14 +46,14 @@ func (c *checker) withPresentTimes(run check.Runner, files []staged) check.Runne
 }
 
 // describe returns a proposal as package check takes it.
-func (c *checker) describe(next proposal) *check.Change {
-	view := c.commands.liveView()
+func (c *commands) describe(next proposal) *check.Change {
+	view := c.liveView()
 	view.Gone = append(plan.Paths(next.plan.Removals()), next.goneDirs...)
 	view.Put = map[string]string{}
 	for _, f := range next.files {
 		if f.temp != "" {
 			dir := strings.TrimPrefix(layout.Parent(f.temp)+"/", layout.NextDir+"/")
-			view.Put[f.item.Path] = dir + c.commands.nameOnDisk(layout.Name(f.temp))
+			view.Put[f.item.Path] = dir + c.nameOnDisk(layout.Name(f.temp))
 		}
 	}
 	return &check.Change{

@@ -116,8 +116,17 @@ func (c *commands) job(args, paths []string) check.Job {
 	return j
 }
 
-// checkLive runs the check on the live files, of which some have changed, and records nothing.
+// checkLive runs the check on the live files outside of a step, and records nothing. It finds the same in $SYNCAGENT_STAGED as in a step.
 func (c *commands) checkLive(ctx context.Context, changed []string) trigger.Result {
+	if c.o.CheckInPlace {
+		return c.checkInPlace(ctx, changed)
+	}
+	job := c.job(c.o.Check, changed)
+	return job.AtRest(ctx, c.describe(proposal{}))
+}
+
+// checkInPlace runs the check on the files that a step has put in place, and records nothing.
+func (c *commands) checkInPlace(ctx context.Context, changed []string) trigger.Result {
 	job, view := c.job(c.o.Check, changed), c.liveView()
 	if c.o.CheckInPlace && os.Geteuid() != 0 { // it is the setting for checks that fail in a user namespace
 		return job.On(ctx, filepath.Join(view.Dir, view.Live))

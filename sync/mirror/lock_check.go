@@ -7,6 +7,7 @@ import (
 
 	"syncagent/internal/restartlock"
 	"syncagent/sync/mirror/internal/layout"
+	"syncagent/sync/trigger"
 )
 
 // The lock sees agents, and only the check sees the application. So with Options.Grant, a command starts only after the check has passed
@@ -20,7 +21,7 @@ import (
 //
 //	after the forced removal of an expired or revoked value   step.Stepper.SkipsCheck
 //	after a confirmation                                      the same, board.mayUndo and Mirror.SkipCheck
-//	after a trial of new settings was taken back              StateDir.Owe
+//	after a trial of new settings that has run a command      StateDir.Owe
 
 // lockCheck applies that rule in a session. A nil one, or one without a lock, lets every command start.
 type lockCheck struct {
@@ -60,8 +61,17 @@ func (lc *lockCheck) clears(ctx context.Context, paths []string) bool {
 		c.failed(r)
 	default:
 		c.passed(grant)
+		lc.commands.settings.checkPassed()
 	}
 	return c.isClear()
+}
+
+// failure returns the last check for which a command waits. It is zero unless that has failed.
+func (lc *lockCheck) failure() trigger.Result {
+	if !lc.applies() {
+		return trigger.Result{}
+	}
+	return lc.lock.check.lastFailure()
 }
 
 // triggerWaits receives while a trigger waits for the check. The caller then calls clearTriggers.

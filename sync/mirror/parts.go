@@ -132,7 +132,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 		},
 		beforeProbe: func() {
 			swaps.unshareBeforeProbe()
-			settings.probeBegins()
+			settings.checkPassed()
 		},
 	}
 	s.applier = &applier{

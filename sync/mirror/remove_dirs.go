@@ -193,7 +193,7 @@ func (pr *pruner) checkWithout(ctx context.Context, gone, stay []string) trigger
 	if seen {
 		return r
 	}
-	err := pr.placer.withoutDirs(gone, func() { r = pr.checker.commands.checkLive(ctx, nil) })
+	err := pr.placer.withoutDirs(gone, func() { r = pr.checker.commands.checkInPlace(ctx, nil) })
 	if err != nil {
 		pr.o.Log.Warn("an empty directory cannot be made again after a check without it", "dir", pr.o.Dir, "error", err)
 	}

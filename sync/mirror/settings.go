@@ -183,8 +183,8 @@ func (t *settingsTrial) stepEnded(end journal.StepEnd) {
 	}
 }
 
-// probeBegins ends a refusal by the check, which has passed by now: a probe takes longer than the manager waits for a repair.
-func (t *settingsTrial) probeBegins() {
+// checkPassed ends a refusal by the check: a command or a probe may take longer than the manager waits for a repair.
+func (t *settingsTrial) checkPassed() {
 	if t.undecided() && t.record.Verdict.Failure == progress.FailureCheck {
 		_ = t.note(stillOpen) // the next verdict meets the same error
 	}
@@ -233,6 +233,9 @@ func (s *session) trySettings(ctx context.Context) error {
 	f, err := s.testSettings(ctx)
 	if err := errors.Join(err, ctx.Err()); err != nil || !t.undecided() {
 		return err
+	}
+	if r := s.lockCheck.failure(); r.Err != nil && f.Result == progress.ResultOpen { // the trial would keep the lock while a command waits
+		f = refusalOf(fmt.Sprint("its check fails: ", r.Err), progress.FailureCheck, string(r.Output))
 	}
 	if f.Result == progress.ResultRefused {
 		t.next = time.Now().Add(settingsAgain)

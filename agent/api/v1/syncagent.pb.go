@@ -11902,7 +11902,9 @@ type LockRequest struct {
 	Trial   bool             `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`
 	Need    LockRequest_Need `protobuf:"varint,5,opt,name=need,proto3,enum=syncagent.v1.LockRequest_Need" json:"need,omitempty"`
 	// Its last command or probe has failed.
-	Fails         bool `protobuf:"varint,6,opt,name=fails,proto3" json:"fails,omitempty"`
+	Fails bool `protobuf:"varint,6,opt,name=fails,proto3" json:"fails,omitempty"`
+	// What it needs the lock for. Absent: it does not say, and shares the lock with all users of its host. Agents up to 0.9.0 refuse it.
+	Purpose       *LockPurpose `protobuf:"bytes,7,opt,name=purpose,proto3" json:"purpose,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11979,6 +11981,68 @@ func (x *LockRequest) GetFails() bool {
 	return false
 }
 
+func (x *LockRequest) GetPurpose() *LockPurpose {
+	if x != nil {
+		return x.Purpose
+	}
+	return nil
+}
+
+// LockPurpose tells the agent which users of a lock may have it at the same time.
+type LockPurpose struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest values of its change, at most 256. Empty: its command is for files that are in place, or for its first ones.
+	Values []*WaitingValue `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
+	// A probe follows its commands.
+	Probes        bool `protobuf:"varint,2,opt,name=probes,proto3" json:"probes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockPurpose) Reset() {
+	*x = LockPurpose{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockPurpose) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockPurpose) ProtoMessage() {}
+
+func (x *LockPurpose) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
+func (*LockPurpose) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+}
+
+func (x *LockPurpose) GetValues() []*WaitingValue {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *LockPurpose) GetProbes() bool {
+	if x != nil {
+		return x.Probes
+	}
+	return false
+}
+
 type LockAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Granted bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
@@ -11994,7 +12058,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12070,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12083,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -12066,7 +12130,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12078,7 +12142,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12091,7 +12155,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -12139,7 +12203,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12151,7 +12215,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12164,7 +12228,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -12197,7 +12261,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12209,7 +12273,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12222,7 +12286,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Conflict) GetPath() string {
@@ -12298,7 +12362,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12310,7 +12374,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12323,7 +12387,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -12379,7 +12443,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12391,7 +12455,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12404,7 +12468,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -12461,7 +12525,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12473,7 +12537,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12486,7 +12550,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -12561,7 +12625,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12573,7 +12637,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12586,7 +12650,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -12694,7 +12758,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12706,7 +12770,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12719,7 +12783,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -12785,7 +12849,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +12861,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +12874,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -12850,7 +12914,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12862,7 +12926,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12875,7 +12939,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -12919,7 +12983,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12931,7 +12995,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12944,7 +13008,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -12991,7 +13055,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13003,7 +13067,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13016,7 +13080,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -13104,7 +13168,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13116,7 +13180,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13129,7 +13193,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -13197,7 +13261,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13209,7 +13273,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13222,7 +13286,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -13345,7 +13409,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13357,7 +13421,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13370,7 +13434,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 type WaitingResponse struct {
@@ -13383,7 +13447,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13395,7 +13459,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13408,7 +13472,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -13433,7 +13497,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13445,7 +13509,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13458,7 +13522,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -13499,7 +13563,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13511,7 +13575,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13622,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13570,7 +13634,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13661,7 +13725,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13673,7 +13737,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13806,7 +13870,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13818,7 +13882,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13869,7 +13933,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13881,7 +13945,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14945,19 +15009,23 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\x123\n" +
 	"\amissing\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\amissing\x12<\n" +
 	"\tconflicts\x18\x1f \x01(\v2\x1e.syncagent.v1.ConflictQuestionR\tconflicts\x12-\n" +
-	"\x04lock\x18x \x01(\v2\x19.syncagent.v1.LockRequestR\x04lock\"\xfc\x01\n" +
+	"\x04lock\x18x \x01(\v2\x19.syncagent.v1.LockRequestR\x04lock\"\xb1\x02\n" +
 	"\vLockRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x18\n" +
 	"\ajournal\x18\x03 \x01(\tR\ajournal\x12\x14\n" +
 	"\x05trial\x18\x04 \x01(\bR\x05trial\x122\n" +
 	"\x04need\x18\x05 \x01(\x0e2\x1e.syncagent.v1.LockRequest.NeedR\x04need\x12\x14\n" +
-	"\x05fails\x18\x06 \x01(\bR\x05fails\"I\n" +
+	"\x05fails\x18\x06 \x01(\bR\x05fails\x123\n" +
+	"\apurpose\x18\a \x01(\v2\x19.syncagent.v1.LockPurposeR\apurpose\"I\n" +
 	"\x04Need\x12\x14\n" +
 	"\x10NEED_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tNEED_WANT\x10\x01\x12\r\n" +
 	"\tNEED_SKIP\x10\x02\x12\r\n" +
-	"\tNEED_DONE\x10\x03\"h\n" +
+	"\tNEED_DONE\x10\x03\"Y\n" +
+	"\vLockPurpose\x122\n" +
+	"\x06values\x18\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06values\x12\x16\n" +
+	"\x06probes\x18\x02 \x01(\bR\x06probes\"h\n" +
 	"\n" +
 	"LockAnswer\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x10\n" +
@@ -15204,7 +15272,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 166)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -15361,41 +15429,42 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*MirrorFault)(nil),                // 152: syncagent.v1.MirrorFault
 	(*MirrorPreparation)(nil),          // 153: syncagent.v1.MirrorPreparation
 	(*LockRequest)(nil),                // 154: syncagent.v1.LockRequest
-	(*LockAnswer)(nil),                 // 155: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 156: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 157: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 158: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 159: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 160: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 161: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 162: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 163: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 164: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 165: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 166: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 167: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 168: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 169: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 170: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 171: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 172: syncagent.v1.WaitingHost
-	nil,                                // 173: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 174: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 175: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 176: syncagent.v1.KnownResponse.Answer
-	nil,                                // 177: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 178: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 179: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 180: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 181: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 182: google.protobuf.MethodOptions
+	(*LockPurpose)(nil),                // 155: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 156: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 157: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 158: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 159: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 160: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 161: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 162: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 163: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 164: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 165: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 166: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 167: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 168: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 169: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 170: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 171: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 172: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 173: syncagent.v1.WaitingHost
+	nil,                                // 174: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 175: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 176: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 177: syncagent.v1.KnownResponse.Answer
+	nil,                                // 178: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 179: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 180: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 181: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 182: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 183: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	180, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	180, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	180, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	181, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	181, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	181, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	181, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	182, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -15404,11 +15473,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	112, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	173, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	174, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	175, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	176, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	181, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	174, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	175, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	176, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	177, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	182, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -15416,7 +15485,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
 	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	181, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	182, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	117, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
@@ -15436,23 +15505,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	60,  // 42: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	180, // 45: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	181, // 45: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	55,  // 46: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	180, // 47: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	181, // 47: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	64,  // 48: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	11,  // 49: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	62,  // 50: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 51: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	75,  // 52: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	181, // 53: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	180, // 54: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	182, // 53: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	181, // 54: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	91,  // 55: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	94,  // 56: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	92,  // 57: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	93,  // 58: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	99,  // 59: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	94,  // 60: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	180, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	181, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	108, // 62: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	107, // 63: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	103, // 64: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -15464,7 +15533,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	107, // 70: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	16,  // 71: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	16,  // 72: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	180, // 73: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	181, // 73: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	111, // 74: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	16,  // 75: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	115, // 76: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -15474,23 +15543,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	41,  // 80: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	117, // 81: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	16,  // 82: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	181, // 83: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	182, // 83: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	122, // 84: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 85: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	123, // 86: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 87: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	180, // 88: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	181, // 88: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	61,  // 89: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	172, // 90: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	173, // 90: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	147, // 91: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	146, // 92: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	125, // 93: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	177, // 94: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	178, // 94: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
 	144, // 95: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
 	124, // 96: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
 	40,  // 97: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	180, // 98: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	160, // 99: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	181, // 98: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	161, // 99: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	145, // 100: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
 	143, // 101: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
 	127, // 102: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
@@ -15503,157 +15572,159 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	143, // 109: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
 	141, // 110: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
 	142, // 111: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	178, // 112: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	179, // 112: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
 	13,  // 113: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
 	148, // 114: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	160, // 115: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	161, // 115: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	131, // 116: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
 	128, // 117: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
 	34,  // 118: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
 	32,  // 119: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
 	63,  // 120: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	65,  // 121: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	169, // 122: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	167, // 123: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	160, // 124: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	160, // 125: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	170, // 122: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	168, // 123: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	161, // 124: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	161, // 125: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
 	153, // 126: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	160, // 127: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	161, // 127: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
 	151, // 128: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
 	150, // 129: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	179, // 130: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	180, // 130: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
 	152, // 131: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
 	64,  // 132: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
 	64,  // 133: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	160, // 134: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	160, // 135: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	159, // 136: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	156, // 137: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	161, // 134: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	161, // 135: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	160, // 136: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	157, // 137: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
 	154, // 138: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
 	14,  // 139: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	158, // 140: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	158, // 141: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	158, // 142: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	160, // 143: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	168, // 144: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	163, // 145: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	161, // 146: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	160, // 147: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	159, // 148: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	157, // 149: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	161, // 150: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	160, // 151: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	155, // 152: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 153: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	164, // 154: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	160, // 155: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 156: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 157: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	112, // 158: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	166, // 159: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	165, // 160: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 161: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 162: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	172, // 163: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	180, // 164: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 165: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	180, // 166: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	180, // 167: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	182, // 168: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 169: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 170: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 171: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 172: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 173: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 174: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 175: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 176: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 177: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 178: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 179: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 180: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 181: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	116, // 182: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	118, // 183: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 184: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 185: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 186: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 187: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 188: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 189: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 190: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 191: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 192: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	113, // 193: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 194: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 195: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 196: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 197: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	149, // 198: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 199: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 200: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 201: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	120, // 202: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	170, // 203: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	79,  // 204: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 205: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 206: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 207: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 208: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	109, // 209: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	132, // 210: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	135, // 211: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	137, // 212: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	139, // 213: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 214: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 215: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 216: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 217: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 218: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 219: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 220: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 221: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 222: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 223: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 224: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 225: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 226: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	119, // 227: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 228: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 229: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 230: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 231: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 232: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 233: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 234: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 235: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 236: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	114, // 237: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 238: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 239: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 240: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 241: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	162, // 242: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 243: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 244: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 245: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	121, // 246: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	171, // 247: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	80,  // 248: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 249: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 250: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 251: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 252: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	110, // 253: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	133, // 254: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	136, // 255: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	138, // 256: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	140, // 257: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	214, // [214:258] is the sub-list for method output_type
-	170, // [170:214] is the sub-list for method input_type
-	169, // [169:170] is the sub-list for extension type_name
-	168, // [168:169] is the sub-list for extension extendee
-	0,   // [0:168] is the sub-list for field type_name
+	155, // 140: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	161, // 141: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	159, // 142: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	159, // 143: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	159, // 144: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	161, // 145: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	169, // 146: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	164, // 147: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	162, // 148: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	161, // 149: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	160, // 150: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	158, // 151: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	162, // 152: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	161, // 153: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	156, // 154: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 155: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	165, // 156: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	161, // 157: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 158: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 159: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	112, // 160: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	167, // 161: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	166, // 162: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 163: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 164: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	173, // 165: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	181, // 166: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 167: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	181, // 168: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	181, // 169: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	183, // 170: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 171: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 172: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 173: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 174: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 175: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 176: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 177: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 178: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 179: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 180: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 181: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 182: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 183: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	116, // 184: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	118, // 185: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 186: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 187: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 188: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 189: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 190: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 191: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 192: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 193: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 194: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	113, // 195: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 196: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 197: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 198: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 199: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	149, // 200: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 201: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 202: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 203: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	120, // 204: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	171, // 205: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	79,  // 206: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 207: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 208: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 209: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 210: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	109, // 211: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	132, // 212: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	135, // 213: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	137, // 214: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	139, // 215: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 216: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 217: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 218: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 219: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 220: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 221: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 222: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 223: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 224: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 225: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 226: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 227: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 228: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	119, // 229: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 230: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 231: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 232: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 233: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 234: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 235: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 236: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 237: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 238: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	114, // 239: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 240: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 241: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 242: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 243: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	163, // 244: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 245: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 246: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 247: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	121, // 248: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	172, // 249: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	80,  // 250: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 251: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 252: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 253: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 254: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	110, // 255: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	133, // 256: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	136, // 257: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	138, // 258: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	140, // 259: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	216, // [216:260] is the sub-list for method output_type
+	172, // [172:216] is the sub-list for method input_type
+	171, // [171:172] is the sub-list for extension type_name
+	170, // [170:171] is the sub-list for extension extendee
+	0,   // [0:170] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -15684,7 +15755,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   165,
+			NumMessages:   166,
 			NumExtensions: 1,
 			NumServices:   10,
 		},

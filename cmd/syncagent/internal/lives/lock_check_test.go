@@ -166,3 +166,15 @@ func TestG17_HolderRepeatsWithoutTheCheckUntilItLosesTheLock(t *testing.T) {
 		c.wantWaitForCheck(c.a)
 	})
 }
+
+func TestG17_CheckUnderTheLockFindsOnlyTheMirroredFiles(t *testing.T) {
+	for name, form := range map[string]lockForm{"mirror": {rollback: true}, "template": {template: true, service: true}} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, form, func(c *cluster) {
+				c.newFile("a/files/README", "invalid")
+				c.chmod(c.a)
+				c.wantRestarts("a")
+			})
+		})
+	}
+}

@@ -40,7 +40,7 @@ type lockForm struct {
 // The application refuses a file with the word invalid in its check, fails to start with fails, and is unwell with sick. On a host with
 // the file ill it never starts.
 const (
-	appCheck   = `! grep -qs invalid "$SYNCAGENT_STAGED/conf"`
+	appCheck   = `! grep -qs invalid "$SYNCAGENT_STAGED"/*`
 	appRestart = `cd %[1]s; echo restart %[2]s >>../log; cat files/conf >loaded; [ ! -e ill ] && ! grep -q fails loaded && rm -f down`
 	appProbe   = `cd %[1]s; [ ! -e ill ] && ! grep -q -e sick -e fails loaded && echo well %[2]s >>../log`
 	// appAsks fails while a member has the file down, which its next restart removes. A member that is down or ill itself passes, as with

@@ -186,6 +186,38 @@ func TestG17_MirrorsOfAHostShareItsLock(t *testing.T) {
 	})
 }
 
+func TestG17_NoCommandOfAnotherMirrorStartsDuringAProbe(t *testing.T) {
+	bothForms(t, lockForm{rollback: true}, func(c *cluster) {
+		c.depot.run("put", "/app/more/a", "first")
+		c.configure(c.a, "templates", fmt.Sprintf("source: %s, destination: %s/more/file, restart_lock: /locks/db, on_change: 'cd %[2]s; echo more a >>../log'",
+			c.newFile("more", `{{range ls "/app/more"}}{{.Value}}{{end}}`), c.a.dir))
+		time.Sleep(time.Minute)
+		probesAfterIt := func(write func()) int {
+			c.forget()
+			write()
+			time.Sleep(time.Minute)
+			_, after, ran := strings.Cut(c.read(filepath.Join(c.dir, "log")), "more a\n")
+			if !ran {
+				c.fail("the second command has not run")
+			}
+			return strings.Count(after, "well a")
+		}
+		if probesAfterIt(func() {
+			c.depot.run("put", "/app/a/conf", "second")
+			c.await("a restarts", func() bool { return c.loaded(c.a) == "second" })
+			c.depot.run("put", "/app/more/a", "second")
+		}) > 0 {
+			c.fail("a command for another write has run during the probe")
+		}
+		for _, op := range []string{`"op":"put","value":"third"`, `"op":"delete"`} {
+			batch := fmt.Sprintf(`{"op":"put","path":"/app/a/conf","value":"for %d"}`+"\n"+`{%s,"path":"/app/more/a"}`, len(op), op)
+			if probesAfterIt(func() { c.depot.run("batch", c.newFile("batch", batch)) }) < wellFor {
+				c.fail("a part of the same write has waited for the probe")
+			}
+		}
+	})
+}
+
 func TestConfirmSkipsTheLockOnce(t *testing.T) {
 	bothForms(t, lockForm{rollback: true}, func(c *cluster) {
 		c.switchOff(c.c)

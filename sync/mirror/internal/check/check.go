@@ -82,6 +82,27 @@ func (j *Job) InPlace(ctx context.Context, view sandbox.Spec) trigger.Result {
 	return j.besideLive(ctx, view, files)
 }
 
+// AtRest is InPlace with a copy of the mirrored files as $SYNCAGENT_STAGED, as for a change: the directory may have those of other tools.
+// Without room for the copy it is InPlace, since a full disk must not keep an application from loading files that it has already.
+func (j *Job) AtRest(ctx context.Context, c *Change) trigger.Result {
+	s, err := makeScratch(j.Journal)
+	defer RemoveScratches(j.Journal)
+	if err != nil {
+		return j.InPlace(ctx, c.View)
+	}
+	c.View.Memory = s.memory()
+	if !c.isSmall() && s.noticesUse() && !slices.ContainsFunc(j.Command.Texts(maxScript), namesStaged) {
+		r := j.besideLive(ctx, c.View, s.staged())
+		if !s.wasUsed() { // else the run is void: the check has found no files
+			return r
+		}
+	}
+	if s.fill(c, j.Work) != nil {
+		return j.InPlace(ctx, c.View)
+	}
+	return j.besideLive(ctx, c.View, s.staged())
+}
+
 // besideLive is InPlace with any directory as $SYNCAGENT_STAGED. It leaves the change out of the view.
 func (j *Job) besideLive(ctx context.Context, view sandbox.Spec, staged string) trigger.Result {
 	view.Put, view.Gone = nil, nil

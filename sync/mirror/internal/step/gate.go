@@ -3,6 +3,7 @@ package step
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
@@ -54,6 +55,8 @@ type Gate struct {
 	// Only steppers use these, one after the other.
 	behind        map[string]bool // see Stepper.noteBehind
 	refillRefused bool            // see Stepper.goBack
+
+	changing atomic.Pointer[[]Planned] // see Changing
 
 	mu      sync.Mutex
 	open    bool

@@ -1,12 +1,48 @@
 package step
 
 import (
+	"maps"
 	"slices"
 
 	"syncagent/sync/mirror/internal/plan"
 )
 
 // This file has what a restart lock needs to know about a step.
+
+// noteValues remembers which values a plan changes. A plan without changes leaves those of the last one, whose command may be yet to come.
+func (s *Stepper) noteValues(p plan.Plan) {
+	if s.o.MayRun == nil || len(p.Changes()) == 0 {
+		return
+	}
+	var values []Planned
+	switch {
+	case s.fills: // first files wait for no lock
+	case s.o.Composer != nil:
+		b, _ := s.o.Journal.Base(s.o.File)
+		had, next := ParseValues(b.MadeOf), ParseValues(s.desired(s.o.File).MadeOf)
+		paths := had.Shown()
+		maps.Copy(paths, next.Shown())
+		for path := range paths {
+			if _, read := next.Get(path); read {
+				values = append(values, Planned{Path: path, Version: next[path], Had: had[path]})
+			}
+		}
+	default:
+		for _, i := range p.Changes() {
+			values = append(values, s.planned(i))
+		}
+	}
+	values = slices.DeleteFunc(values, func(v Planned) bool { return v.Version == v.Had })
+	s.o.Gate.changing.Store(&values)
+}
+
+// Changing returns what noteValues has remembered. Nobody may change the list.
+func (g *Gate) Changing() []Planned {
+	if values := g.changing.Load(); values != nil {
+		return *values
+	}
+	return nil
+}
 
 // IsUrgent reports whether the files of the step under way change without waiting for the lock. That holds for a forced step, for a first
 // fill, on which the start of a service may wait, and for one that takes back an expired or revoked value or a rollout.

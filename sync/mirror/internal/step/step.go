@@ -245,6 +245,7 @@ func (s *Stepper) mayStayBehind() bool {
 func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err error) {
 	tried := &s.tried
 	s.plan = planFacts{}
+	s.noteValues(p)
 	if !s.o.Guarded {
 		return s.advanceUnguarded(ctx, p)
 	}
