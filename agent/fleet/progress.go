@@ -209,12 +209,15 @@ func (h *hostProgress) unmirrored() bool {
 }
 
 // withoutPaths returns what stands for a fault that may name paths. Hosts send a fault only as text; of that, nothing but the name of
-// a host in the policy passes.
+// a host in the policy passes, and that a mirror is switched off.
 func withoutPaths(fault string, p *acl.Policy) string {
 	const why = "; syncagent status on that host shows why"
 	wait, _ := progress.ParseHeldBack(fault)
 	if _, known := p.KeyOf(wait.Host); known {
 		return progress.HeldBackBy + wait.Host + why
+	}
+	if off := progress.SwitchedOff(fault); off != "" {
+		return "a mirror there: " + off
 	}
 	return "a mirror or a trigger there fails" + why
 }

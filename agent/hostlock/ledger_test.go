@@ -29,7 +29,7 @@ func (b *ledger) take() { b.noteRound(testLock, roundResult{asked: true, took: t
 // want is a request of the mirror for the lock.
 func (b *ledger) want(t *testing.T) *apiv1.LockAnswer {
 	t.Helper()
-	answer, _, err := b.answer(testLock, &apiv1.LockRequest{Dir: testDir, Need: apiv1.LockRequest_NEED_WANT})
+	answer, _, err := b.answer(testLock, &apiv1.LockRequest{Dir: testDir, Need: apiv1.LockRequest_NEED_WANT}, &Purpose{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -83,7 +83,7 @@ func TestG17_StatesOfAUser(t *testing.T) {
 			if s.before != nil {
 				s.before(b)
 			}
-			answer, _, err := b.answer(testLock, &apiv1.LockRequest{Dir: testDir, Need: s.need})
+			answer, _, err := b.answer(testLock, &apiv1.LockRequest{Dir: testDir, Need: s.need}, &Purpose{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -100,7 +100,7 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 	case !one.Takes(path):
 		return f
 	case one.paused:
-		return notFollowing("it is paused")
+		return notFollowing(progress.Paused)
 	case !one.runs():
 		return notFollowing("it does not run: " + cmp.Or(one.closed, one.stalled()))
 	default:

@@ -12,6 +12,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 )
 
@@ -140,7 +141,7 @@ func (s *services) ended(id string) {
 	}
 	one.state = state{gone: time.Now(), status: &apiv1.Mirror{
 		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{}, RestartLock: one.Lock,
-		LastError: "its service does not run: the files stay as they are",
+		LastError: progress.ServiceStopped,
 	}}
 	for _, other := range s.list {
 		if other.gone.IsZero() && other.replaces(one) {

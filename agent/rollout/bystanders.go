@@ -17,6 +17,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 )
 
 // A bystander is a host on which the steps have not shown that the change works. It was off, paused or failing, may not read the whole
@@ -28,7 +29,8 @@ const longestWait = 10 * time.Minute
 // ErrUnconfirmed is returned when the values are stored, but a host outside the steps has refused them, or may not have them.
 var ErrUnconfirmed = errors.New("the change is stored, but not confirmed by all hosts outside the steps")
 
-// Without returns the hosts that did not answer at the end of the rollout, with the reason. They get the change when they are back.
+// Without returns the hosts that were off at the end of the rollout, or whose mirror was paused or stopped, with the reason. They get the
+// change when they are back.
 func (d *Steps) Without() []string { return d.without }
 
 // awaitBystanders waits until the bystanders that answer have loaded the last write, for as long as a step may take.
@@ -46,29 +48,36 @@ func (d *Steps) awaitBystanders(ctx context.Context, s *Status) error {
 			d.without = append(d.without, named)
 		}
 	}
-	slices.Sort(d.without)
+	defer func() { slices.Sort(d.without) }()
 	if len(awaited) == 0 {
 		return nil
 	}
 	slices.Sort(names)
 	d.Say("the change is stored; waiting for %s", strings.Join(names, ", "))
 	for end := time.Now().Add(s.Timeout); ; {
-		lacking, final, err := d.waitFor(ctx, s, awaited, time.Until(end))
-		if err == nil && len(lacking) == 0 {
+		r, err := d.waitFor(ctx, s, awaited, time.Until(end))
+		if err != nil {
+			r = outcome{lacking: []string{"they could not be asked: " + err.Error()}, mayChange: mayBeStarting(err)}
+		}
+		if len(r.lacking) == 0 {
+			d.without = append(d.without, r.switchedOff...)
 			return nil
 		}
-		if err != nil {
-			lacking, final = []string{"they could not be asked: " + err.Error()}, !mayBeStarting(err)
-		}
-		if final || time.Until(end) <= askEvery || !pause.For(ctx, askEvery/4) {
-			return fmt.Errorf("%w: %s", ErrUnconfirmed, strings.Join(lacking, "; "))
+		if !r.mayChange || time.Until(end) <= askEvery || !pause.For(ctx, askEvery/4) {
+			return fmt.Errorf("%w: %s", ErrUnconfirmed, strings.Join(r.lacking, "; "))
 		}
 	}
 }
 
-// waitFor waits for some hosts to load the last write, and returns those that have not, with the reason. Final says that each of them
-// has failed, so waiting longer would not help.
-func (d *Steps) waitFor(ctx context.Context, s *Status, ids []string, timeout time.Duration) (lacking []string, final bool, err error) {
+// outcome names the hosts that have not loaded the last write, with the reason.
+type outcome struct {
+	switchedOff []string // their mirror is paused or stopped, so they count as off
+	lacking     []string // all others
+	mayChange   bool     // one of lacking has not failed, so waiting longer may help
+}
+
+// waitFor waits for some hosts to load the last write.
+func (d *Steps) waitFor(ctx context.Context, s *Status, ids []string, timeout time.Duration) (out outcome, err error) {
 	timeout = min(timeout, longestWait)
 	ctx, cancel := context.WithTimeout(ctx, timeout+hostsWait)
 	defer cancel()
@@ -76,18 +85,21 @@ func (d *Steps) waitFor(ctx context.Context, s *Status, ids []string, timeout ti
 		Paths: s.paths(), Version: s.ended, Hosts: ids, Stage: apiv1.Stage_STAGE_TRIGGERED, Timeout: durationpb.New(timeout),
 	}))
 	if err != nil {
-		return nil, false, client.ErrorOf(err)
+		return out, client.ErrorOf(err)
 	}
-	final = true
 	for _, h := range r.Msg.GetHosts() {
 		stored := h.GetStage() >= apiv1.Stage_STAGE_STORED
 		done := slices.Contains(r.Msg.GetStored(), h.GetName()) || (stored && h.GetUnmirrored() && h.GetError() == "")
-		if !done && slices.Contains(ids, h.GetPeerId()) {
-			lacking = append(lacking, h.GetName()+": "+cmp.Or(h.GetError(), h.GetWaiting(), "it is not done"))
-			final = final && stored && h.GetError() != ""
+		switch {
+		case done || !slices.Contains(ids, h.GetPeerId()):
+		case progress.SwitchedOff(h.GetError()) != "":
+			out.switchedOff = append(out.switchedOff, fmt.Sprintf("%s (%s)", h.GetName(), h.GetError()))
+		default:
+			out.lacking = append(out.lacking, h.GetName()+": "+cmp.Or(h.GetError(), h.GetWaiting(), "it is not done"))
+			out.mayChange = out.mayChange || !stored || h.GetError() == ""
 		}
 	}
-	return lacking, final, nil
+	return out, nil
 }
 
 // mayBeStarting reports whether an error says that the agent of the driver is away, as during its restart.

@@ -53,7 +53,7 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 	}
 	h.removeDirs(states)
 	for _, destination := range slices.Backward(stale) {
-		if err := h.reload(ctx, t, keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
+		if err := h.reload(ctx, t, destination); err != nil {
 			return err
 		}
 	}
@@ -109,12 +109,22 @@ func needsReload(tried mirror.SettingsTrial, restored mirror.Restored) bool {
 	return restored.Changed || commandsHadTheirTurn && (restored.Touched || tried.Load)
 }
 
-// reload runs the commands of a destination for its restored files. Either definition may be nil. Those of the refused one run once,
+// reload runs the commands of a destination for its restored files. Those of the refused service, if there is one, run once,
 // since they may be what has failed. Those of the old one are repeated by its service until they succeed.
 //
 // An old service with a restart lock runs them itself, so that it keeps the lock until its probe has passed. A frozen one cannot.
-func (h *host) reload(ctx context.Context, t *trial, old, refused *Definition) error {
-	if refused != nil && (old == nil || !old.hasCommandsOf(refused)) && h.mayRun(ctx, t, refused) {
+//
+// Under a lock, a command skips the check only if the trial has started one of this service, which may have taken the application down.
+// Otherwise the application still runs, and the check may have failed because another member is down.
+func (h *host) reload(ctx context.Context, t *trial, destination string) error {
+	old, refused := keeperOf(t.Old, destination), keeperOf(t.New, destination)
+	started, err := stateOf(destination).HasLoaded()
+	if err != nil {
+		h.env.Log.Warn("it is not known whether the trial has started a command for %s: %v", destination, err)
+	}
+	isLocked := func(d *Definition) bool { return d != nil && d.Lock() != "" }
+	needsCheck := !started && (isLocked(old) || isLocked(refused))
+	if refused != nil && !needsCheck && (old == nil || !old.hasCommandsOf(refused)) && h.mayRun(ctx, t, refused) {
 		if err := refused.runCommands(ctx); err != nil {
 			h.env.Log.Warn("the command of the refused %s fails with the earlier files, too", refused)
 		}
@@ -122,9 +132,9 @@ func (h *host) reload(ctx context.Context, t *trial, old, refused *Definition) e
 	if old == nil {
 		return ctx.Err()
 	}
-	runsHere := old.Lock() == "" || (findBy(t.Frozen, old.equal) != nil && h.mayRun(ctx, t, old))
+	runsHere := old.Lock() == "" || (started && findBy(t.Frozen, old.equal) != nil && h.mayRun(ctx, t, old))
 	if !runsHere || old.runCommands(ctx) != nil {
-		return cmp.Or(ctx.Err(), stateOf(old.To).Owe())
+		return cmp.Or(ctx.Err(), stateOf(old.To).Owe(started))
 	}
 	return ctx.Err()
 }

@@ -16,7 +16,21 @@ const (
 	// WaitsForTurn begins the answer of a host that is asked why it lacks a change: "it waits for its turn: web1 is trying it".
 	// It stands alone for a caller that may not read the paths.
 	WaitsForTurn = "it waits for its turn"
+
+	// Paused and ServiceStopped end the fault of a mirror that is switched off: "mirror web: it is paused".
+	Paused         = "it is paused"
+	ServiceStopped = "its service does not run: the files stay as they are"
 )
+
+// SwitchedOff returns Paused or ServiceStopped if a fault says so, and otherwise an empty string. Such a mirror has judged no change.
+func SwitchedOff(fault string) string {
+	for _, words := range []string{Paused, ServiceStopped} {
+		if strings.HasSuffix(fault, words) {
+			return words
+		}
+	}
+	return ""
+}
 
 // MentionsHeldBack reports whether a fault has HeldBack anywhere, also after another problem of the same mirror.
 func MentionsHeldBack(fault string) bool { return strings.Contains(fault, HeldBack) }

@@ -150,7 +150,7 @@ func (c *commands) nameOnDisk(own string) string {
 func (c *commands) probeJob(paths []string) check.Job {
 	j := c.job(c.o.Probe, paths)
 	j.Runner = func(ctx context.Context, probe trigger.Command, stdin []byte, env []string) trigger.Result {
-		defer c.settings.commandRuns()()
+		defer c.settings.commandRuns(false)()
 		return c.run(ctx, probe, stdin, env)
 	}
 	return j

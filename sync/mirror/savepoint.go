@@ -131,12 +131,17 @@ func (d StateDir) eachJournal(fn func(path string, j *journal.Journal) error) er
 	return err
 }
 
-// Owe has the next mirror run its commands until they succeed, as after a change of all its files.
-func (d StateDir) Owe() error {
+// HasLoaded reports whether the trial has started a command of this mirror, other than its check and its probe.
+func (d StateDir) HasLoaded() (bool, error) { return savepoint.HasLoaded(string(d)) }
+
+// Owe has the next mirror run its commands until they succeed, as after a change of all its files. Under a restart lock they wait for the
+// check, unless the application may be down because of the trial.
+func (d StateDir) Owe(mayBeDown bool) error {
 	return d.eachJournal(func(path string, j *journal.Journal) error {
-		// The trial may have taken the application down, so under a restart lock this run does not wait for the check.
-		if err := statedir.Of(fsys.OS{}, path).WriteFile(clearedFile, []byte(anyGrant)); err != nil {
-			return err
+		if mayBeDown {
+			if err := statedir.Of(fsys.OS{}, path).WriteFile(clearedFile, []byte(anyGrant)); err != nil {
+				return err
+			}
 		}
 		return j.Append(journal.Record{Due: journal.NewMarks(owedName, filesOf(j), j.Summary().Seq)})
 	})

@@ -50,16 +50,16 @@ func (m *Mirror) findSettingsTrial() *settingsTrial {
 		recorder: &savepoint.Recorder{StateDir: m.o.StateDir}, log: m.o.Log,
 	}
 	t.triggers.SkipDelays(true)
-	t.triggers.OnRun(t.commandRuns)
+	t.triggers.OnRun(func() func() { return t.commandRuns(true) })
 	return t
 }
 
-// commandRuns records that a command other than a check runs, until end is called.
-func (t *settingsTrial) commandRuns() (end func()) {
+// commandRuns records that a command other than a check runs, until end is called. Loads is false for a probe.
+func (t *settingsTrial) commandRuns(loads bool) (end func()) {
 	if t == nil {
 		return func() {}
 	}
-	if err := t.recorder.CommandBegins(); err != nil {
+	if err := t.recorder.CommandBegins(loads); err != nil {
 		t.log.Warn("cannot record that a command runs: a rollback of the settings may remove a directory that it mounts", "error", err)
 		return func() {}
 	}

@@ -339,3 +339,61 @@ func TestReleasedDirectoryTakesAnotherPrefix(t *testing.T) {
 		t.Errorf("%v\n got %s\nwant %s", err, show(b.everything()), show(before))
 	}
 }
+
+// withLock has the mirror hold a restart lock.
+func (b *bench) withLock() {
+	b.opt.MayRun, b.opt.Grant = func() bool { return true }, func() string { return "grant" }
+}
+
+func TestG17_CheckThatFailsUnderTheLockRefusesATrial(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "1"))
+	b.withLock()
+	b.opt.Grant = func() string { return time.Now().String() }                                           // as if the lock came after the check of the first files
+	b.opt.Trial, b.opt.Check = shell("true"), shell(`mkdir `+b.state+`.once && ls "$SYNCAGENT_STAGED"/`) // it passes only once
+	if got := b.tryOut(true); got.Verdict.Failure != progress.FailureCheck || !strings.HasPrefix(got.Verdict.Why, "its check fails") {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestG17_OnlyACommandOfTheTrialWaivesTheCheck(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		check, command string
+		load, waives   bool
+	}{
+		"the check refuses": {check: "false", command: "true", load: true},
+		"only a probe runs": {check: "true", command: "true"},
+		"the command fails": {check: "true", command: "false", load: true, waives: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			b.src.write(put("/p/a", "1"))
+			b.mustOnce()
+			b.withLock()
+			b.opt.Check, b.opt.Trial, b.opt.Probe, b.opt.Hold = shell(c.check), shell(c.command), shell("false"), time.Millisecond
+			b.tryOut(c.load)
+			state := StateDir(b.state)
+			_, err := state.Restore()
+			must(t, err)
+			started, err := state.HasLoaded()
+			must(t, errors.Join(err, state.Owe(started), state.DropSavepoint()))
+
+			b.opt.Check, b.opt.Trial, b.opt.Probe = shell("false"), shell(": >"+b.state+".ran"), nil
+			m := b.mirror()
+			defer b.start(m)()
+			ran := false
+			eventually(t, "the command runs, or waits for its check", func() bool {
+				_, missing := os.Stat(b.state + ".ran")
+				_, failure := m.CheckWait()
+				ran = missing == nil
+				return ran || failure != nil
+			})
+			if ran != c.waives {
+				t.Errorf("the command has run without its check: %t", ran)
+			}
+		})
+	}
+}

@@ -25,6 +25,8 @@ type activity struct {
 	// Running counts the commands that have begun and not ended, also those that a crash has ended. Checks do not count.
 	Running int       `json:"running,omitempty"`
 	Ended   time.Time `json:"ended,omitzero"` // the last of them
+	// Loads says that one of them was no probe, so the application may have been stopped.
+	Loads bool `json:"loads,omitempty"`
 }
 
 func activityFile(stateDir string) string { return filepath.Join(stateDir, name, "dirs") }
@@ -66,9 +68,18 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// CommandBegins must be called before any command but a check.
-func (r *Recorder) CommandBegins() error {
-	return r.update(func(a *activity) { a.Running++ })
+// CommandBegins must be called before any command but a check. Loads is false for a probe.
+func (r *Recorder) CommandBegins(loads bool) error {
+	return r.update(func(a *activity) {
+		a.Running++
+		a.Loads = a.Loads || loads
+	})
+}
+
+// HasLoaded reports whether the mirror has started a command during the trial, other than its check and its probe.
+func HasLoaded(stateDir string) (bool, error) {
+	a, err := readActivity(stateDir)
+	return a.Loads, err
 }
 
 // CommandEnded follows a CommandBegins that has succeeded.
