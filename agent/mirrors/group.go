@@ -144,6 +144,7 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 		return nil, err
 	}
 	one.closed, one.rollouts = closed, store.Listed
+	one.definer.setNames(s.hostNames)
 	one.gate = s.waves.newGate(mc.Dir, one.waveSettings())
 	return one, nil
 }

@@ -40,6 +40,7 @@ type Mirror struct {
 	log         *slog.Logger
 
 	commands    uint32 // that test a change, see commandsOf
+	definer     definer
 	times       commandTimes
 	shareOutput bool
 	expiryUnset bool      // strict_expiry is left out, although it would make a difference to renewed values
@@ -184,6 +185,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.File),
 		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "",
 	}
+	one.definer.settings = definingSettings(mc, &s)
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0
 	o.Await, o.Running = one.await, one.running
 	one.lock, one.ownLock, one.lockOnly = lock, ownLock, ownLock != nil && len(mc.Waves) == 0

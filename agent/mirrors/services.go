@@ -34,6 +34,8 @@ type services struct {
 	log   *slog.Logger
 	taken func() []string // returns the names of the mirrors in the configuration
 
+	hostNames func() []string // see Set.hostNames
+
 	changed pause.Signal // is notified when a service has come, gone or got other settings; may be nil
 
 	isDenied func(prefix string) bool // reports whether the policy keeps some of a prefix from this host
@@ -83,6 +85,7 @@ type service struct {
 // newServices reads the file, and that of the held files beside it. After an error none are known. All count as gone until they report.
 func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
 	s := &services{waves: waves, file: file, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
+	s.hostNames = func() []string { return nil }
 	s.isDenied = func(prefix string) bool { return !waves.Store.Policy().MayReadPath(waves.Store.Self(), prefix) }
 	s.held = heldFiles{log: log}
 	if file != "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"crypto/rand"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -61,21 +62,23 @@ type Options struct {
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
 // It replaces those of the first kind that a reload changes, or that lacked something which the host has got. It implements fleet.Mirrors.
 type Set struct {
-	o        Options
-	waves    *waves
-	services *services
-	silence  *silence
-	waits    *waits
-	keeper   *keeper
-	pauses   *pauses
-	rollouts rolloutWatch
-	round    *trigger.Round
-	replaced pause.Signal // there is a next group
-	stateDir string
-	disk     paths
-	name     hostName
-	raised   alarmTexts  // at the last look
-	left     atomic.Bool // see SayLeft
+	o          Options
+	waves      *waves
+	services   *services
+	silence    *silence
+	waits      *waits
+	keeper     *keeper
+	pauses     *pauses
+	rollouts   rolloutWatch
+	round      *trigger.Round
+	replaced   pause.Signal // there is a next group
+	stateDir   string
+	disk       paths
+	name       hostName
+	otherNames []string    // see namesOfHost
+	blinding   []byte      // see AskUses
+	raised     alarmTexts  // at the last look
+	left       atomic.Bool // see SayLeft
 
 	conflicts *conflicts
 
@@ -92,6 +95,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 		o.Ask = func(ctx context.Context, peer record.PublicKey, _ []byte) ([]byte, error) { return o.Report(ctx, peer) }
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
+	s.otherNames, s.blinding = namesOfHost(c), []byte(rand.Text())
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
 	s.waves.locks = s.openLocks(filepath.Join(c.DataDir, "locks.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
@@ -104,6 +108,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	if err != nil {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}
+	s.services.hostNames = s.hostNames
 	s.services.taken, s.services.changed = s.titles, s.waves.locks.MirrorsChanged
 	s.now, err = s.build(c)
 	if err == nil {

@@ -32,6 +32,8 @@ type state struct {
 	template  string             // digest of its template; empty: it has none, or does not say
 	commands  []string           // the prefixes after whose change it runs on_change or a trigger
 
+	definition progress.Definition
+
 	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	changed      time.Time     // when it last changed a file; zero: not since it started
 
@@ -97,6 +99,7 @@ func (one *Mirror) state() state {
 		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
 		triesWith: one.waveSettings().Tests, commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
 	}
+	s.definition = one.definer.definition(one.template)
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""
 	s.status.LockWait = one.lockWait()

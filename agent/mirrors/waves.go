@@ -109,7 +109,7 @@ type lookSchedule struct {
 
 // notedMirror is what a gate knows about its mirror. Only note writes it, whatever the state of the gate.
 type notedMirror struct {
-	// state describes the mirror. A second gate gets only its status, template and commands.
+	// state describes the mirror. A second gate gets only its status and what it is made of.
 	state state
 	// lock names the mirror's restart lock, and says whether the waiting change still lacks it.
 	lock lockState

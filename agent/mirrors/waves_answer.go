@@ -115,37 +115,48 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
 	asked := inquiry{change: change, tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
+	asked.definition = progress.Definition(q.GetDefinition())
 	for _, p := range q.GetChange() {
 		asked.commands[p.GetPath()] = p.GetCommand()
 	}
 	mirrors := s.alike(q.GetWaves(), pathVersions(change))
-	if len(mirrors) > 0 {
-		s.waves.askers.note(s.waves.place(asker))
-	}
-	a, _, err := s.weigh(asked, mirrors)
-	if err == nil {
-		a.Answer, err = s.weighOtherParts(a.Answer, change, mirrors, q.GetWaves(), s.waves.place(asker))
-	}
-	if err == nil {
-		a.Answer, err = s.withRepairs(a, change, mirrors, s.waves.place(asker))
-	}
+	a, err := s.replyTo(s.waves.place(asker), asked, change, mirrors, q.GetWaves())
 	if err != nil {
 		return nil, err
-	}
-	if a.Kind == wave.Tries && anyWaitsForLock(mirrors) { // a host that tries for too long counts as lost
-		a.Kind, a.Queued = wave.Waits, true
 	}
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
 	m := messageOf(a.Answer)
 	m.Passed = a.passed
 	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
 	if follower := q.GetFollower(); follower != nil {
-		if !slices.ContainsFunc(mirrors, waitsFor(s.waves.place(asker))) { // else the answer may hold only for the asker
+		onlyForAsker := slices.ContainsFunc(mirrors, waitsFor(s.waves.place(asker))) || a.Definition.Differs(asked.definition)
+		if !onlyForAsker {
 			m.Signature = s.waves.sign(m, digest, follower)
 		}
 		m.News = s.waves.handOn(newsFor(follower, mirrors, mayRead), asker, follower)
 	}
 	return m, nil
+}
+
+// replyTo answers an inquiry from the mirrors with its steps. Writes has a version of each write that the host asks about: this host also
+// answers for its other parts of these.
+func (s *Set) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirrors []state, steps []string) (reply, error) {
+	if len(mirrors) > 0 {
+		s.waves.askers.note(asker)
+	}
+	a, _, err := s.weigh(q, mirrors)
+	definition := a.Definition
+	if err == nil {
+		a.Answer, err = s.weighOtherParts(a.Answer, writes, mirrors, steps, asker)
+	}
+	if err == nil {
+		a.Answer, err = s.withRepairs(a, writes, mirrors, asker)
+	}
+	if a.Kind == wave.Tries && anyWaitsForLock(mirrors) { // a host that tries for too long counts as lost
+		a.Kind, a.Queued, a.For = wave.Waits, true, 0
+	}
+	a.Definition = definition
+	return a, err
 }
 
 // weigh answers an inquiry from the states of mirrors and the store. Refuser is that of inquiry.summarize.

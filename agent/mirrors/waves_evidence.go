@@ -29,11 +29,12 @@ const (
 
 // inquiry is the question of another host, with all that is needed to answer it besides the states.
 type inquiry struct {
-	change   []mirror.Planned // the newest version first
-	tests    uint32           // of the asking mirror
-	template string           // digest of its template; empty: it has none, or does not say
-	commands map[string]bool  // the paths after whose change it runs a command
-	aside    bool             // it has set the change aside, behind a stopped one
+	change     []mirror.Planned    // the newest version first
+	tests      uint32              // of the asking mirror
+	template   string              // digest of its template; empty: it has none, or does not say
+	definition progress.Definition // of the asking mirror
+	commands   map[string]bool     // the paths after whose change it runs a command
+	aside      bool                // it has set the change aside, behind a stopped one
 
 	stored   map[string]storedState // the paths of the change, and those that the gates name
 	expiring map[string]bool        // see expiringOf; only if a mirror keeps a refused change out of its files
@@ -103,24 +104,26 @@ func (g *gateState) healthySince(v progress.Verdict, now time.Time) time.Time {
 // evidence collects the findings of all mirrors of this host.
 type evidence struct {
 	inquiry
-	seen    map[outcome]bool
-	proves  map[string]bool // paths that a mirror tries, or has passed, with the tests of the asking one
-	ran     map[string]bool // paths that a mirror has passed, with any tests: if they prove nothing, the asking host is next
-	open    map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
-	refusal wave.Answer
-	refuser *state
-	harm    string        // the fault of a mirror whose service may be down because of an earlier part of the change
-	wasDown bool          // the service of a mirror was down before any part of it
-	busy    bool          // see inquiry.isBusy
-	tries   time.Duration // see state.triesFor; the longest of all mirrors
-	blocker wave.Blocker
-	healthy time.Time // since when all that are healthy have been
-	hosts   int
+	answersFor progress.Definition // see inquiry.definitionAmong
+	seen       map[outcome]bool
+	proves     map[string]bool // paths that a mirror tries, or has passed, with the tests of the asking one
+	ran        map[string]bool // paths that a mirror has passed, with any tests: if they prove nothing, the asking host is next
+	open       map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
+	refusal    wave.Answer
+	refuser    *state
+	harm       string        // the fault of a mirror whose service may be down because of an earlier part of the change
+	wasDown    bool          // the service of a mirror was down before any part of it
+	busy       bool          // see inquiry.isBusy
+	tries      time.Duration // see state.triesFor; the longest of all mirrors
+	blocker    wave.Blocker
+	healthy    time.Time // since when all that are healthy have been
+	hosts      int
 }
 
 // summarize returns the answer of this host, and the mirror that refused the change, if one did.
 func (q inquiry) summarize(mirrors []state) (reply, *state) {
 	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}, ran: map[string]bool{}, open: map[string]bool{}}
+	e.answersFor = q.definitionAmong(mirrors)
 	for i := range mirrors {
 		e.add(&mirrors[i])
 	}
@@ -146,7 +149,24 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 		a.Queued = true
 	}
 	a.Partial = len(e.proves) < len(e.change)
+	a.Definition = e.answersFor
 	return reply{Answer: a, passed: e.passed()}, e.refuser
+}
+
+// definitionAmong returns the definition that this host answers with: that of the asking mirror if one with a file of the change has it,
+// or else that of the first such mirror of the same kind. The asking host decides whether a pass with another definition counts.
+func (q inquiry) definitionAmong(mirrors []state) (first progress.Definition) {
+	for _, m := range mirrors {
+		sameKind := m.gate.Tests&q.tests&(testsMirror|testsTemplate) != 0
+		if !sameKind || !slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored }) {
+			continue
+		}
+		if m.definition.Same(q.definition) {
+			return m.definition
+		}
+		first = cmp.Or(first, m.definition)
+	}
+	return first
 }
 
 // passed returns reply.passed.
@@ -346,16 +366,20 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 }
 
 // counts reports whether a finding is about the tests of the asking mirror. Only then does its success count.
-func (q inquiry) counts(path string, f finding, m *state) bool {
-	asking := roleOf(q.tests, q.template)
+func (e *evidence) counts(path string, f finding, m *state) bool {
+	asking := roleOf(e.tests, e.template)
+	same := m.definition.Same(e.definition)
+	if same { // the templates may differ in the names of their hosts
+		asking.Template = m.template
+	}
 	switch {
-	case f.outcome == untested, f.outcome == unwritten:
+	case f.outcome == untested, f.outcome == unwritten, !same && e.answersFor.Same(e.definition):
 		return false
 	case f.outcome != healthy:
 		return roleOf(m.gate.Tests, m.template).CountsFor(asking)
 	}
-	needs := progress.Role{Tests: asking.Tests & (progress.TestCheck | progress.TestProbe), Template: q.template}
-	if q.commands[path] {
+	needs := progress.Role{Tests: asking.Tests & (progress.TestCheck | progress.TestProbe), Template: asking.Template}
+	if e.commands[path] {
 		needs.Tests |= progress.TestCommand
 	}
 	ran := progress.Role{Tests: f.verdict.Tests, Template: f.verdict.Template} // the template may have changed since

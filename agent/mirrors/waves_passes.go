@@ -11,6 +11,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -52,6 +53,9 @@ func digestOfQuestion(q *apiv1.WaveQuestion, holdMs int64) [sha256.Size]byte {
 		text(v.GetHad())
 		text(string(v.GetContent()))
 		flag(v.GetCommand())
+	}
+	if d := progress.Definition(q.GetDefinition()); d.Known() { // hosts of 0.9.0 ask and sign without one
+		number(int64(d.Masked()))
 	}
 	return sha256.Sum256(b)
 }

@@ -25,6 +25,7 @@ func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.noted.state.template, Change: waitingValues(change)}
+	q.Definition = uint64(g.noted.state.definition)
 	for _, v := range q.GetChange() {
 		v.Command = record.AnyCovers(g.noted.state.commands, v.GetPath())
 	}
@@ -35,6 +36,7 @@ func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
 // the files in place, and those of a first fill or an earlier release have none that proves anything. Each host would go first in turn.
 func withoutProof(q *apiv1.WaveQuestion) {
 	q.Tests &^= testsCheck | testsProbe
+	q.Definition = 0
 	for _, v := range q.GetChange() {
 		v.Command = false
 	}

@@ -63,7 +63,7 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 // the other gates of this host, to the other hosts, and to the memory on disk. It is called on the first gate.
 func (g *waveGate) note(s *state) {
 	g.setMirror(*s)
-	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands})
+	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands, definition: s.definition, include: s.include})
 	g.setLock(s.lockState())
 
 	// A mirror in the state held may list its first files as refused, although no command of its own has refused them.

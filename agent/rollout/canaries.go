@@ -9,10 +9,10 @@ import (
 	"syncagent/sync/wave"
 )
 
-// The success of a balancer proves nothing for the web servers. So if the first step is a number, no later step reaches two hosts of a
+// The success of a balancer proves nothing for the web servers. So no step after the first reaches two hosts of a
 // set (sets.go) before one host has run the change for that set. Such canaries go before their step, one at a time, so that a change which
 // is bad for all stops at one host. For the same reason, a step that has one host of each of two roles waits for a canary if no host has
-// passed their file. If the first step is a name, the steps only get a warning.
+// passed their file. The first step stays as it was typed.
 //
 // A move counts its hosts as canaries by their settings, since the rollout may change their templates. The next move takes that back
 // where a text has stayed the same.
@@ -88,7 +88,7 @@ func (s *Status) openSets(sets []set) (open []set) {
 	for _, one := range sets {
 		if one.mixed { // a canary with a new template, and the last host of its set, only seem to be like no other
 			one.members = slices.DeleteFunc(slices.Clone(one.members), settled)
-			one.provers = one.members
+			one.provers = slices.DeleteFunc(slices.Clone(one.provers), settled)
 		}
 		needed := slices.ContainsFunc(one.members, func(h Host) bool { return !settled(h) })
 		if needed && !slices.ContainsFunc(one.provers, passed) {
@@ -113,7 +113,7 @@ func (s *Status) withoutCanaries(more []Host) move {
 func (s *Status) withCanaries(hosts, more []Host, open []set) move {
 	m := move{more: more}
 	lacking := slices.DeleteFunc(slices.Clone(open), func(one set) bool { return !one.needsCanaryBefore(more) })
-	if s.Begun > 0 && isNumbered(s.Steps[0]) && len(lacking) > 0 {
+	if s.Begun > 0 && len(lacking) > 0 {
 		canary := bestCanary(more, lacking)
 		m.more = []Host{canary}
 		m.tries = slices.DeleteFunc(slices.Clone(open), func(one set) bool { return !slices.Contains(one.provers, canary) })
@@ -175,30 +175,20 @@ func (s *Status) coverageAfter(hosts, more []Host, open []set) (c coverage) {
 	return c
 }
 
-// warnings returns one for each set to which the remaining steps give a file untested. A step that names some of its hosts and leaves
-// others out has chosen them as canaries.
+// warnings returns one for each set that the first step names as a whole, and so leaves without a canary.
 func (s *Status) warnings(hosts []Host, open []set) (warnings []string) {
-	if isNumbered(s.Steps[0]) {
+	if s.Begun > 0 || isNumbered(s.Steps[0]) {
 		return nil
 	}
-	reached := slices.Clone(s.Hosts)
-	for i := s.Begun; i < len(s.Steps); i++ {
-		more, _ := choose(s.Steps[i], hosts, reached) // the step reports that when it is taken
-		var left []set
-		var warned [][]Host
-		for _, one := range open {
-			hit := among(one.members, more)
-			chosen := !isNumbered(s.Steps[i]) && len(hit) < len(one.members)
-			switch {
-			case slices.ContainsFunc(warned, func(other []Host) bool { return slices.Equal(other, hit) }): // of another file
-			case len(hit) > 1 && !chosen:
-				warned = append(warned, hit)
-				warnings = append(warnings, fmt.Sprintf("step %d (%s) gives %s untested to %s; name one of them in an earlier step", i+1, s.Steps[i], one.path, someNames(hit)))
-			case len(one.canariesIn(more)) == 0:
-				left = append(left, one)
-			}
+	first, _ := choose(s.Steps[0], hosts, nil) // the step reports that when it is taken
+	var warned [][]Host
+	for _, one := range open {
+		hit := among(one.members, first)
+		repeats := slices.ContainsFunc(warned, func(other []Host) bool { return slices.Equal(other, hit) }) // with another file
+		if len(hit) > 1 && len(hit) == len(one.members) && !repeats {
+			warned = append(warned, hit)
+			warnings = append(warnings, fmt.Sprintf("step 1 (%s) gives %s untested to %s; name one of them in an earlier step", s.Steps[0], one.path, someNames(hit)))
 		}
-		open, reached = left, append(reached, idsOf(more)...)
 	}
 	return warnings
 }

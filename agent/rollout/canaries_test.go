@@ -9,7 +9,7 @@ import (
 )
 
 // fleetOf reads hosts such as "web1=conf:cr+own:r". The letters after a file are its role: c check, r command, p probe, a digit for a
-// template, and ? for an earlier release.
+// template, and ? for an earlier release. A letter after a slash is the definition, which hosts of 0.9.0 lack.
 func fleetOf(text string) (hosts []Host, all users) {
 	tests := map[rune]progress.Tests{'c': progress.TestCheck, 'r': progress.TestCommand, 'p': progress.TestProbe}
 	all = users{}
@@ -18,12 +18,16 @@ func fleetOf(text string) (hosts []Host, all users) {
 		hosts, all[name] = append(hosts, Host{ID: name, Name: name, Known: true, Able: true, Done: true}), &user{}
 		for file := range strings.SplitSeq(files, "+") {
 			path, letters, _ := strings.Cut(file, ":")
+			letters, program, defined := strings.Cut(letters, "/")
 			role := progress.Role{Tests: progress.TestMirror, Template: strings.Trim(letters, "crp?")}
 			if role.Template != "" {
 				role.Tests = progress.TestTemplate
 			}
 			for _, letter := range letters {
 				role.Tests |= tests[letter]
+			}
+			if defined {
+				role.Definition = progress.DefinitionOf([]string{program, name}, []string{program})
 			}
 			if letters == "?" {
 				role = progress.Role{}
@@ -95,7 +99,15 @@ func TestG13_EverySetGetsACanaryOfItsOwnRound(t *testing.T) {
 		{"a known canary is preferred", "a=lb:r b=f:? c=f:r d=f:r", "1,all", "a|c|b d", 0},
 		{"an earlier canary goes alone", "a=f:? b=f:r c=f:r d=f:r", "1,all", "a|b|c d", 0},
 		{"and a small step needs no help", "a=f:? b=f:r c=f:r d=f:r", "1,2,all", "a|b|c d", 0},
-		{"another role is named", "a=lb:r b=f:r+g:r c=f:r+g:r", "a,all", "a|b c", 1},
+		{"one definition", "a=f:r/w b=f:r/w c=f:r/w", "1,all", "a|b c", 0},
+		{"a balancer with other commands", "a=f:cr/l b=f:r/w c=f:r/w d=f:r/w", "1,all", "a|b|c d", 0},
+		{"commands that are like no other", "a=f:r/x b=f:r/y c=f:r/z", "1,all", "a|b c", 0},
+		{"a definition does not count for them", "a=f:r/w b=f:r/w c=f:r/x d=f:r/y e=f:r/z", "1,all", "a|c|b d e", 0},
+		{"nor do fewer tests among them", "a=f:r1/x b=f:cr2/y c=f:cr3/z", "1,all", "a|b|c", 0},
+		{"templates with the names of their hosts", "a=f:r1/l b=f:r2/w c=f:r3/w d=f:r4/w", "1,all", "a|b|c d", 0},
+		{"0.9.0 counts by its tests", "a=f:r b=f:r/w c=f:r/w", "1,all", "a|b c", 0},
+		{"and others count for it", "a=f:r/w b=f:r c=f:r", "1,all", "a|b c", 0},
+		{"another role is named", "a=lb:r b=f:r+g:r c=f:r+g:r", "a,all", "a|b|c", 0},
 		{"a whole set is named", "a=lb:r b=f:r c=f:r", "[bc],all", "b c|a", 1},
 		{"two canaries are named", "b=f:r c=f:r d=f:r", "[bc],all", "b c|d", 0},
 		{"a number follows a name", "a=lb:r b=f:r c=f:r d=f:r", "a,2,all", "a|b|c d", 0},
@@ -125,7 +137,7 @@ func TestG13_CanaryCountsOnlyForWhatItHasRun(t *testing.T) {
 		{"another template has run", "a=f:r1+g:r2 b=f:r1+g:r2 c=f:r1+g:r2 d=f:r1+g:r2", "1,all", "a", "a|b|c d", 0},
 		{"the templates differ by host", "a=f:r1 b=f:r2 c=f:r3 d=f:r4", "1,all", "a", "a|b|c d", 0},
 		{"a set does not count for those", "a=f:r1 b=f:r1 c=f:r2 d=f:r3 e=f:r4", "1,all", "", "a|c|b d e", 0},
-		{"named steps stay", alike, "a,all", "a", "a|b c d", 1},
+		{"the named host has an override", alike, "a,all", "a", "a|b|c d", 0},
 	} {
 		for _, edition := range []string{"", "new"} {
 			moves, warnings := takeAll(t, c.fleet, c.steps, func(name string, u *user) {

@@ -54,6 +54,7 @@ func setsOf(hosts []Host, all users) (sets []set) {
 // setsAt returns the sets of one file. A host whose role is not known is in one set with all others, since it may be like any of them.
 // Hosts that are like no other still share the file, so they form a set together.
 func setsAt(path string, hosts []hostUses) (sets []set) {
+	unifyRoles(hosts)
 	with := func(matches func(use) bool) (some []Host) {
 		for _, h := range hosts {
 			if slices.ContainsFunc(h.uses, matches) {
@@ -73,7 +74,7 @@ func setsAt(path string, hosts []hostUses) (sets []set) {
 	sharers := with(func(u use) bool { return !u.sameText })
 	for _, role := range roles {
 		s := set{path: path, role: role, sharers: sharers, provers: with(func(u use) bool { return u.role.CountsFor(role) && !u.sameText })}
-		s.members = with(func(u use) bool { return u.role == role || !role.Known() })
+		s.members = with(func(u use) bool { return mayBeEqual(u.role, role) || !role.Known() })
 		if role.Known() {
 			s.presumed = with(func(u use) bool { return !u.role.Known() })
 		}
@@ -83,10 +84,59 @@ func setsAt(path string, hosts []hostUses) (sets []set) {
 			unique = append(unique, role)
 		}
 	}
-	if rest := with(func(u use) bool { return slices.Contains(unique, u.role) }); len(rest) > 1 {
+	rest := with(func(u use) bool { return slices.Contains(unique, u.role) })
+	if len(rest) > 1 {
 		sets = append(sets, set{path: path, mixed: true, members: rest, provers: rest, sharers: sharers})
 	}
+	var kinds []progress.Tests // among those hosts, too, a pass needs the same kinds of tests or more
+	for _, role := range unique {
+		if slices.Contains(kinds, role.Tests) {
+			continue
+		}
+		kinds = append(kinds, role.Tests)
+		members := with(func(u use) bool { return slices.Contains(unique, u.role) && u.role.Tests == role.Tests })
+		provers := with(func(u use) bool { return slices.Contains(unique, u.role) && u.role.Tests.Has(role.Tests) })
+		if len(members) > 1 && len(provers) < len(rest) {
+			sets = append(sets, set{path: path, mixed: true, members: members, provers: provers, sharers: sharers})
+		}
+	}
 	return sets
+}
+
+// likeNoOther stands for every definition that only one host has.
+var likeNoOther = progress.DefinitionOf(nil, nil)
+
+// unifyRoles makes the roles of the hosts comparable. Those with the same definition get the definition and the template of the first
+// one, since theirs may differ in the name of the host. All others get likeNoOther, so only their tests and templates tell them apart.
+func unifyRoles(hosts []hostUses) {
+	census := progress.Census{}
+	for _, h := range hosts {
+		var definitions []progress.Definition
+		for _, u := range h.uses {
+			definitions = append(definitions, u.role.Definition)
+		}
+		census.Add(definitions...)
+	}
+	var shared []progress.Role
+	for _, h := range hosts {
+		for i := range h.uses {
+			role := &h.uses[i].role
+			first := slices.IndexFunc(shared, func(other progress.Role) bool { return other.Definition.Same(role.Definition) })
+			switch {
+			case first >= 0:
+				role.Definition, role.Template = shared[first].Definition, shared[first].Template
+			case census.Shared(role.Definition):
+				shared = append(shared, *role)
+			case role.Definition.Known():
+				role.Definition = likeNoOther
+			}
+		}
+	}
+}
+
+// mayBeEqual reports whether two roles are the same as far as their hosts say. One of 0.9.0 does not say its definition.
+func mayBeEqual(a, b progress.Role) bool {
+	return a.Tests == b.Tests && a.Template == b.Template && !a.Definition.Differs(b.Definition)
 }
 
 // keepsTextFor reports whether a canary has run nothing for a set. The rollout may have changed the digest of its template, so only the

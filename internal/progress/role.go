@@ -10,13 +10,15 @@ const (
 type Role struct {
 	Tests    Tests  // with TestMirror or TestTemplate; zero: its release does not say
 	Template string // digest; empty: it has none, or does not say
+
+	Definition Definition
 }
 
 // CountsFor reports whether a success in this role proves a change for a host with the other one. That takes the same kind of keeper,
-// at least the same kinds of tests, and the same template.
+// at least the same kinds of tests, the same template, and the same definition if both hosts say theirs.
 func (r Role) CountsFor(other Role) bool {
 	sameTemplate := r.Template == "" || other.Template == "" || r.Template == other.Template
-	return sameTemplate && r.Tests.Has(other.Tests)
+	return sameTemplate && r.Tests.Has(other.Tests) && !r.Definition.Differs(other.Definition)
 }
 
 // Known reports whether the host has said how it tries a change.

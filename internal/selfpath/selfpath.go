@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Word stands for the name.
@@ -22,6 +23,58 @@ func IsName(name string) bool {
 
 // Expand returns the path for the host with this name.
 func Expand(pattern, name string) string { return strings.ReplaceAll(pattern, Word, name) }
+
+// Mask returns a text with Word in place of some names, wherever one is not a part of a longer run of letters and digits.
+func Mask(text string, names []string) string {
+	isWordAt := func(i int) bool {
+		return i >= 0 && i < len(text) && (unicode.IsLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
+	}
+	var masked strings.Builder
+	for i := 0; i < len(text); {
+		longest := 0
+		for _, name := range names {
+			if strings.HasPrefix(text[i:], name) && !isWordAt(i-1) && !isWordAt(i+len(name)) {
+				longest = max(longest, len(name))
+			}
+		}
+		if longest > 0 {
+			masked.WriteString(Word)
+		} else {
+			masked.WriteByte(text[i])
+		}
+		i += max(longest, 1)
+	}
+	return masked.String()
+}
+
+// maxNames is how many occurrences of a name Counterparts considers, from the end. It doubles the results with each.
+const maxNames = 4
+
+// Counterparts returns what a path of the host name would be on the host other, for each pattern with Word that the path may come from.
+// Usually there is one if the name is in the path, and otherwise none.
+func Counterparts(path, name, other string) []string {
+	if !IsName(name) || !IsName(other) {
+		return nil
+	}
+	tails := []string{""} // the first one is that of the path itself
+	for range maxNames {
+		i := strings.LastIndex(path, name)
+		if i < 0 {
+			break
+		}
+		var longer []string
+		for _, tail := range tails {
+			rest := path[i+len(name):] + tail
+			longer = append(longer, name+rest, other+rest)
+		}
+		path, tails = path[:i], longer
+	}
+	var paths []string
+	for _, tail := range tails[1:] {
+		paths = append(paths, path+tail)
+	}
+	return paths
+}
 
 // Matches reports whether a path is the pattern itself, or what Expand makes of it for some name.
 func Matches(pattern, path string) bool {

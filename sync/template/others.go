@@ -19,7 +19,11 @@ import (
 func (u *Used) addTemplate(parts ...string) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	subtle.XORBytes(u.templates[:], u.templates[:], sum[:])
+	u.texts = append(u.texts, parts...)
 }
+
+// Texts returns the texts and settings that TemplateDigest covers, sorted. They must not leave the host.
+func (s *Source) Texts() []string { return slices.Sorted(slices.Values(s.latest().Used.texts)) }
 
 // TemplateDigest implements mirror.Templated. It covers the templates that the last text has included, and is empty before the first.
 func (s *Source) TemplateDigest() string {

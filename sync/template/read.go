@@ -180,6 +180,7 @@ type Used struct {
 	variables map[string]struct{} // those of the environment that are set, and that the template reads or names
 
 	templates [sha256.Size]byte // see addTemplate
+	texts     []string          // the same
 
 	privateValue, privateFile string // the last private ones whose content was read, other than templates; empty: none
 	privateTemplate           string // the path of a stored template that is private

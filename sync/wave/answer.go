@@ -30,6 +30,8 @@ type Answer struct {
 	Kind Kind
 	// Partial: it tries only a part of the change, or with fewer commands. Its refusal counts, and its success does not.
 	Partial bool
+	// Definition is that of its mirror: see roles.go.
+	Definition progress.Definition
 
 	Fault   string               // Refused, or NotParticipating with Grounds: why
 	Path    string               // Refused: the file at fault

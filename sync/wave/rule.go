@@ -51,6 +51,7 @@ type tally struct {
 	ahead   int // wait, and come before the asking host
 	behind  int // wait, and come after it and after all that have the change
 	refused int
+	inDoubt bool     // see roles.doubts
 	lost    []*state // will say nothing about the change, and may have suffered from it
 
 	trying, absent, next, refusal *state // the host to name for each reason to wait

@@ -39,7 +39,8 @@ type Turn struct {
 	last   Verdict
 	unused time.Time // since when the same host has left its turn unused
 
-	expiring bool // see SetExpiring
+	expiring   bool                // see SetExpiring
+	definition progress.Definition // see SetDefinition
 
 	following
 	members   int         // see Members

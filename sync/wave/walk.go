@@ -21,7 +21,7 @@ func (t *Turn) walk(now time.Time, ask func([]ID) map[ID]Answer, thorough bool) 
 		sum, away := t.survey(now, ask, order[:end], thorough)
 		v := sum.decide(t.steps, t.hold)
 		partway := end < len(order)
-		if partway && !sum.settles(t.steps, v) {
+		if partway && (sum.inDoubt || !sum.settles(t.steps, v)) {
 			continue
 		}
 		if sum.census == 0 && (partway || away*10 > sum.all) {
@@ -67,9 +67,11 @@ func (t *Turn) withRefusers(first []*host) []*host {
 // tally counts hosts by their last answers. Away is how many of them cannot be reached and may take part.
 func (t *Turn) tally(now time.Time, window []*host) (sum tally, away int) {
 	others := make([]state, 0, len(window))
+	roles := t.rolesOf(now, window)
 	for _, h := range window {
 		s, takesPart := t.stateOf(now, h)
 		if takesPart {
+			s.partial = s.partial || !roles.includes(h.answer.Definition)
 			others = append(others, s)
 		}
 		if h.away && !h.notParticipating {
@@ -77,6 +79,7 @@ func (t *Turn) tally(now time.Time, window []*host) (sum tally, away int) {
 		}
 	}
 	sum = count(t.hold, t.self, others)
+	sum.inDoubt = slices.ContainsFunc(window, roles.doubts)
 	for _, s := range sum.lost {
 		t.hosts[s.id].lost = true
 	}

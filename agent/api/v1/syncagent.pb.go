@@ -916,7 +916,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -2497,7 +2497,10 @@ type FileUse struct {
 	// Its files take the steps of rollouts.
 	Rollouts bool `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
 	// A rollout has reached the host, but is not known to have changed the text of this template by these paths. Its success proves nothing.
-	SameText      bool `protobuf:"varint,5,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
+	SameText bool `protobuf:"varint,5,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
+	// Equal for mirrors with the same commands, template and waves, as progress.Definition; 0: it does not say. Callers of the API can
+	// compare only those of one response.
+	Definition    uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2565,6 +2568,13 @@ func (x *FileUse) GetSameText() bool {
 		return x.SameText
 	}
 	return false
+}
+
+func (x *FileUse) GetDefinition() uint64 {
+	if x != nil {
+		return x.Definition
+	}
+	return 0
 }
 
 // MirrorActivity tells what the mirrors of a host do with some paths. It is for people, and decides nothing.
@@ -9594,7 +9604,13 @@ type WaveQuestion struct {
 	// With prefixes: which of them have the mirrors that answer really run?
 	UsesOf []string `protobuf:"bytes,85,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
 	// In place of all the above: which modes would puts to these paths keep? At most 256.
-	ModesOf       []string `protobuf:"bytes,100,rep,name=modes_of,json=modesOf,proto3" json:"modes_of,omitempty"`
+	ModesOf []string `protobuf:"bytes,100,rep,name=modes_of,json=modesOf,proto3" json:"modes_of,omitempty"`
+	// With a change: the definition of the asking mirror, as progress.Definition; 0: it does not say.
+	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
+	// In place of a change: the writes that wait below a prefix with the asker's name, one version for each. Their paths are only numbers.
+	// The host answers for its own parts of these writes, in a mirror with one of own_prefixes. At most 256 of each.
+	Own           []*WaitingValue `protobuf:"bytes,147,rep,name=own,proto3" json:"own,omitempty"`
+	OwnPrefixes   []string        `protobuf:"bytes,148,rep,name=own_prefixes,json=ownPrefixes,proto3" json:"own_prefixes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9744,6 +9760,27 @@ func (x *WaveQuestion) GetUsesOf() []string {
 func (x *WaveQuestion) GetModesOf() []string {
 	if x != nil {
 		return x.ModesOf
+	}
+	return nil
+}
+
+func (x *WaveQuestion) GetDefinition() uint64 {
+	if x != nil {
+		return x.Definition
+	}
+	return 0
+}
+
+func (x *WaveQuestion) GetOwn() []*WaitingValue {
+	if x != nil {
+		return x.Own
+	}
+	return nil
+}
+
+func (x *WaveQuestion) GetOwnPrefixes() []string {
+	if x != nil {
+		return x.OwnPrefixes
 	}
 	return nil
 }
@@ -11051,7 +11088,11 @@ type WaveAnswer struct {
 	// To a question with why.
 	Activity *MirrorActivity `protobuf:"bytes,70,opt,name=activity,proto3" json:"activity,omitempty"`
 	// To a question with uses_of. To one with prefixes: the mirrors that answer and have the asker's tests, with the paths that they have run.
-	Uses          *FileUses `protobuf:"bytes,85,opt,name=uses,proto3" json:"uses,omitempty"`
+	Uses *FileUses `protobuf:"bytes,85,opt,name=uses,proto3" json:"uses,omitempty"`
+	// To a question with a change or with own: the definition of the mirror that answers; 0: it does not say.
+	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
+	// To a question with own: the host has such a mirror. Hosts of 0.9.0 never set it.
+	Own           bool `protobuf:"varint,147,opt,name=own,proto3" json:"own,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11203,6 +11244,20 @@ func (x *WaveAnswer) GetUses() *FileUses {
 		return x.Uses
 	}
 	return nil
+}
+
+func (x *WaveAnswer) GetDefinition() uint64 {
+	if x != nil {
+		return x.Definition
+	}
+	return 0
+}
+
+func (x *WaveAnswer) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
 }
 
 // WaveObstacle is wave.Blocker.
@@ -11629,7 +11684,11 @@ type MirrorState struct {
 	// Revision 7: the change that waits needs a restart lock, which the mirror does not have.
 	LacksLock bool `protobuf:"varint,120,opt,name=lacks_lock,json=lacksLock,proto3" json:"lacks_lock,omitempty"`
 	// Revision 7: it has no waves of its own, and reports "all" only because of its restart lock.
-	LockOnly      bool `protobuf:"varint,121,opt,name=lock_only,json=lockOnly,proto3" json:"lock_only,omitempty"`
+	LockOnly bool `protobuf:"varint,121,opt,name=lock_only,json=lockOnly,proto3" json:"lock_only,omitempty"`
+	// Only after the agent has sent host_names: the definition of the mirror, as progress.Definition.
+	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
+	// Likewise: further waves that the change in waiting must keep to.
+	Paces         []*WavePace `protobuf:"bytes,147,rep,name=paces,proto3" json:"paces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11762,6 +11821,73 @@ func (x *MirrorState) GetLockOnly() bool {
 	return false
 }
 
+func (x *MirrorState) GetDefinition() uint64 {
+	if x != nil {
+		return x.Definition
+	}
+	return 0
+}
+
+func (x *MirrorState) GetPaces() []*WavePace {
+	if x != nil {
+		return x.Paces
+	}
+	return nil
+}
+
+// WavePace has the settings waves and hold of a service that a services file changes.
+type WavePace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Waves         []string               `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	HoldMs        int64                  `protobuf:"varint,2,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WavePace) Reset() {
+	*x = WavePace{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WavePace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WavePace) ProtoMessage() {}
+
+func (x *WavePace) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
+func (*WavePace) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+}
+
+func (x *WavePace) GetWaves() []string {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *WavePace) GetHoldMs() int64 {
+	if x != nil {
+		return x.HoldMs
+	}
+	return 0
+}
+
 // MirrorFault is something that is wrong with a mirror, whatever its state.
 type MirrorFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11774,7 +11900,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11786,7 +11912,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11799,7 +11925,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -11834,7 +11960,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11846,7 +11972,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11859,7 +11985,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -11911,7 +12037,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11923,7 +12049,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11936,7 +12062,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -12001,7 +12127,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12013,7 +12139,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12026,7 +12152,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -12058,7 +12184,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12070,7 +12196,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12083,7 +12209,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -12130,7 +12256,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12142,7 +12268,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12155,7 +12281,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -12203,7 +12329,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12341,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12354,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -12261,7 +12387,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12273,7 +12399,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12286,7 +12412,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Conflict) GetPath() string {
@@ -12362,7 +12488,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12374,7 +12500,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12387,7 +12513,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -12443,7 +12569,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12455,7 +12581,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12468,7 +12594,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -12525,7 +12651,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12537,7 +12663,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12550,7 +12676,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -12618,14 +12744,16 @@ type ReportMirrorResponse struct {
 	// Values that turn_aside has held, and that may wait for a turn again. See mirror.Mirror.LiftHolds.
 	Lifted []*WaitingValue `protobuf:"bytes,41,rep,name=lifted,proto3" json:"lifted,omitempty"`
 	// To prepare with lock.
-	Lock          *LockAnswer `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
+	Lock *LockAnswer `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
+	// What this host is called, which does not count in the definition of a mirror. Agents of 0.9.0 send none.
+	HostNames     []string `protobuf:"bytes,146,rep,name=host_names,json=hostNames,proto3" json:"host_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12637,7 +12765,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12650,7 +12778,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -12737,6 +12865,13 @@ func (x *ReportMirrorResponse) GetLock() *LockAnswer {
 	return nil
 }
 
+func (x *ReportMirrorResponse) GetHostNames() []string {
+	if x != nil {
+		return x.HostNames
+	}
+	return nil
+}
+
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
 type MirrorCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -12758,7 +12893,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12770,7 +12905,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12783,7 +12918,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -12849,7 +12984,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12861,7 +12996,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12874,7 +13009,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -12914,7 +13049,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12926,7 +13061,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12939,7 +13074,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -12983,7 +13118,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12995,7 +13130,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13008,7 +13143,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -13055,7 +13190,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13067,7 +13202,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13080,7 +13215,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -13168,7 +13303,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13180,7 +13315,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13193,7 +13328,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -13261,7 +13396,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13273,7 +13408,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13286,7 +13421,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -13409,7 +13544,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13421,7 +13556,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13434,7 +13569,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 type WaitingResponse struct {
@@ -13447,7 +13582,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13459,7 +13594,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13472,7 +13607,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -13497,7 +13632,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13509,7 +13644,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13522,7 +13657,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -13563,7 +13698,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13575,7 +13710,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13622,7 +13757,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13634,7 +13769,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13725,7 +13860,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13737,7 +13872,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13870,7 +14005,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13882,7 +14017,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13933,7 +14068,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13945,7 +14080,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14178,13 +14313,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
 	"\x04uses\x18\x1e \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\"5\n" +
 	"\bFileUses\x12)\n" +
-	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"\x8a\x01\n" +
+	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"\xab\x01\n" +
 	"\aFileUse\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\rR\x05paths\x12\x14\n" +
 	"\x05tests\x18\x02 \x01(\rR\x05tests\x12\x1a\n" +
 	"\btemplate\x18\x03 \x01(\tR\btemplate\x12\x1a\n" +
 	"\brollouts\x18\x04 \x01(\bR\brollouts\x12\x1b\n" +
-	"\tsame_text\x18\x05 \x01(\bR\bsameText\"\xd1\x02\n" +
+	"\tsame_text\x18\x05 \x01(\bR\bsameText\x12\x1f\n" +
+	"\n" +
+	"definition\x18\x92\x01 \x01(\x06R\n" +
+	"definition\"\xd1\x02\n" +
 	"\x0eMirrorActivity\x128\n" +
 	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
 	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
@@ -14796,7 +14934,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\xa5\x04\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\x99\x05\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -14815,7 +14953,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"news_about\x18G \x01(\fR\tnewsAbout\x12\x17\n" +
 	"\auses_of\x18U \x03(\tR\x06usesOf\x12\x19\n" +
-	"\bmodes_of\x18d \x03(\tR\amodesOf\"\x8a\x01\n" +
+	"\bmodes_of\x18d \x03(\tR\amodesOf\x12\x1f\n" +
+	"\n" +
+	"definition\x18\x92\x01 \x01(\x06R\n" +
+	"definition\x12-\n" +
+	"\x03own\x18\x93\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x03own\x12\"\n" +
+	"\fown_prefixes\x18\x94\x01 \x03(\tR\vownPrefixes\"\x8a\x01\n" +
 	"\fWaveFollower\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
@@ -14905,7 +15048,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\xd7\x05\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\x8b\x06\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -14925,7 +15068,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tsignature\x182 \x01(\v2\x1b.syncagent.v1.WaveSignatureR\tsignature\x12*\n" +
 	"\x04news\x183 \x01(\v2\x16.syncagent.v1.WaveNewsR\x04news\x128\n" +
 	"\bactivity\x18F \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
-	"\x04uses\x18U \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\"m\n" +
+	"\x04uses\x18U \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\x12\x1f\n" +
+	"\n" +
+	"definition\x18\x92\x01 \x01(\x06R\n" +
+	"definition\x12\x11\n" +
+	"\x03own\x18\x93\x01 \x01(\bR\x03own\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -14981,7 +15128,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\x97\x04\n" +
+	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xe7\x04\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -15001,7 +15148,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"changed_ms\x18\x1f \x01(\x03R\tchangedMs\x12\x1d\n" +
 	"\n" +
 	"lacks_lock\x18x \x01(\bR\tlacksLock\x12\x1b\n" +
-	"\tlock_only\x18y \x01(\bR\blockOnly\";\n" +
+	"\tlock_only\x18y \x01(\bR\blockOnly\x12\x1f\n" +
+	"\n" +
+	"definition\x18\x92\x01 \x01(\x06R\n" +
+	"definition\x12-\n" +
+	"\x05paces\x18\x93\x01 \x03(\v2\x16.syncagent.v1.WavePaceR\x05paces\"9\n" +
+	"\bWavePace\x12\x14\n" +
+	"\x05waves\x18\x01 \x03(\tR\x05waves\x12\x17\n" +
+	"\ahold_ms\x18\x02 \x01(\x03R\x06holdMs\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\xc9\x01\n" +
@@ -15071,7 +15225,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
 	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\x12\x1d\n" +
 	"\n" +
-	"needs_lock\x18x \x01(\bR\tneedsLock\"\xd1\x04\n" +
+	"needs_lock\x18x \x01(\bR\tneedsLock\"\xf1\x04\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -15086,7 +15240,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"turn_aside\x18( \x01(\v2\x18.syncagent.v1.MirrorTurnR\tturnAside\x122\n" +
 	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\x12,\n" +
-	"\x04lock\x18x \x01(\v2\x18.syncagent.v1.LockAnswerR\x04lock\"\x8f\x02\n" +
+	"\x04lock\x18x \x01(\v2\x18.syncagent.v1.LockAnswerR\x04lock\x12\x1e\n" +
+	"\n" +
+	"host_names\x18\x92\x01 \x03(\tR\thostNames\"\x8f\x02\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -15272,7 +15428,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 166)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 167)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -15426,45 +15582,46 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*ReportMirrorRequest)(nil),        // 149: syncagent.v1.ReportMirrorRequest
 	(*HeldFiles)(nil),                  // 150: syncagent.v1.HeldFiles
 	(*MirrorState)(nil),                // 151: syncagent.v1.MirrorState
-	(*MirrorFault)(nil),                // 152: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 153: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 154: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 155: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 156: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 157: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 158: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 159: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 160: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 161: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 162: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 163: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 164: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 165: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 166: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 167: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 168: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 169: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 170: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 171: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 172: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 173: syncagent.v1.WaitingHost
-	nil,                                // 174: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 175: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 176: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 177: syncagent.v1.KnownResponse.Answer
-	nil,                                // 178: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 179: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 180: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 181: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 182: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 183: google.protobuf.MethodOptions
+	(*WavePace)(nil),                   // 152: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 153: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 154: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 155: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 156: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 157: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 158: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 159: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 160: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 161: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 162: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 163: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 164: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 165: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 166: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 167: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 168: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 169: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 170: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 171: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 172: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 173: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 174: syncagent.v1.WaitingHost
+	nil,                                // 175: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 176: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 177: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 178: syncagent.v1.KnownResponse.Answer
+	nil,                                // 179: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 180: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 181: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 182: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 183: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 184: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	181, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	181, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	181, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	182, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	182, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	182, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	182, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	183, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -15473,11 +15630,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	112, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	174, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	175, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	176, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	177, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	182, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	175, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	176, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	177, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	178, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	183, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -15485,7 +15642,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
 	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	182, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	183, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	117, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
@@ -15505,23 +15662,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	60,  // 42: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	181, // 45: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	182, // 45: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	55,  // 46: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	181, // 47: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	182, // 47: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	64,  // 48: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	11,  // 49: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	62,  // 50: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 51: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	75,  // 52: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	182, // 53: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	181, // 54: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	183, // 53: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	182, // 54: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	91,  // 55: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	94,  // 56: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	92,  // 57: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	93,  // 58: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	99,  // 59: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	94,  // 60: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	181, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	182, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	108, // 62: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	107, // 63: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	103, // 64: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -15533,7 +15690,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	107, // 70: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	16,  // 71: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	16,  // 72: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	181, // 73: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	182, // 73: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	111, // 74: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	16,  // 75: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	115, // 76: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -15543,188 +15700,190 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	41,  // 80: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	117, // 81: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	16,  // 82: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	182, // 83: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	183, // 83: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	122, // 84: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 85: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	123, // 86: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 87: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	181, // 88: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	182, // 88: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	61,  // 89: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	173, // 90: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	174, // 90: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	147, // 91: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	146, // 92: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	125, // 93: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	178, // 94: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	179, // 94: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
 	144, // 95: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
 	124, // 96: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
 	40,  // 97: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	181, // 98: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	161, // 99: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	182, // 98: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	162, // 99: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	145, // 100: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
 	143, // 101: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
 	127, // 102: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	129, // 103: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	130, // 104: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	148, // 105: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	131, // 106: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	134, // 107: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	16,  // 108: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	143, // 109: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	141, // 110: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	142, // 111: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	179, // 112: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	13,  // 113: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	148, // 114: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	161, // 115: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	131, // 116: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	128, // 117: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	34,  // 118: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	32,  // 119: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	63,  // 120: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	65,  // 121: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	170, // 122: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	168, // 123: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	161, // 124: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	161, // 125: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	153, // 126: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	161, // 127: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	151, // 128: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	150, // 129: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	180, // 130: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	152, // 131: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	64,  // 132: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	64,  // 133: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	161, // 134: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	161, // 135: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	160, // 136: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	157, // 137: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	154, // 138: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 139: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	155, // 140: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	161, // 141: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	159, // 142: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	159, // 143: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	159, // 144: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	161, // 145: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	169, // 146: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	164, // 147: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	162, // 148: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	161, // 149: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	160, // 150: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	158, // 151: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	162, // 152: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	161, // 153: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	156, // 154: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 155: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	165, // 156: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	161, // 157: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 158: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 159: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	112, // 160: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	167, // 161: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	166, // 162: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 163: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 164: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	173, // 165: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	181, // 166: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 167: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	181, // 168: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	181, // 169: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	183, // 170: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 171: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 172: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 173: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 174: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 175: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 176: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 177: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 178: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 179: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 180: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 181: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 182: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 183: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	116, // 184: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	118, // 185: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 186: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 187: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 188: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 189: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 190: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 191: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 192: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 193: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 194: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	113, // 195: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 196: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 197: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 198: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 199: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	149, // 200: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 201: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 202: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 203: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	120, // 204: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	171, // 205: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	79,  // 206: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 207: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 208: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 209: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 210: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	109, // 211: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	132, // 212: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	135, // 213: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	137, // 214: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	139, // 215: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 216: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 217: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 218: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 219: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 220: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 221: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 222: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 223: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 224: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 225: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 226: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 227: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 228: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	119, // 229: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 230: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 231: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 232: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 233: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 234: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 235: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 236: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 237: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 238: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	114, // 239: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 240: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 241: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 242: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 243: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	163, // 244: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 245: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 246: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 247: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	121, // 248: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	172, // 249: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	80,  // 250: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 251: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 252: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 253: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 254: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	110, // 255: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	133, // 256: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	136, // 257: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	138, // 258: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	140, // 259: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	216, // [216:260] is the sub-list for method output_type
-	172, // [172:216] is the sub-list for method input_type
-	171, // [171:172] is the sub-list for extension type_name
-	170, // [170:171] is the sub-list for extension extendee
-	0,   // [0:170] is the sub-list for field type_name
+	162, // 103: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	129, // 104: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	130, // 105: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	148, // 106: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	131, // 107: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	134, // 108: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	16,  // 109: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	143, // 110: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	141, // 111: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	142, // 112: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	180, // 113: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	13,  // 114: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	148, // 115: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	162, // 116: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	131, // 117: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	128, // 118: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	34,  // 119: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	32,  // 120: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	63,  // 121: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	65,  // 122: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	171, // 123: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	169, // 124: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	162, // 125: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	162, // 126: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	154, // 127: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	162, // 128: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	151, // 129: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	150, // 130: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	181, // 131: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	153, // 132: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	64,  // 133: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	64,  // 134: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	162, // 135: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	162, // 136: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	152, // 137: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	161, // 138: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	158, // 139: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	155, // 140: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 141: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	156, // 142: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	162, // 143: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	160, // 144: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	160, // 145: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	160, // 146: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	162, // 147: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	170, // 148: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	165, // 149: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	163, // 150: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	162, // 151: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	161, // 152: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	159, // 153: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	163, // 154: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	162, // 155: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	157, // 156: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 157: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	166, // 158: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	162, // 159: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 160: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 161: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	112, // 162: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	168, // 163: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	167, // 164: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 165: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 166: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	174, // 167: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	182, // 168: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 169: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	182, // 170: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	182, // 171: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	184, // 172: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 173: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 174: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 175: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 176: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 177: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 178: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 179: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 180: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 181: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 182: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 183: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 184: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 185: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	116, // 186: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	118, // 187: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 188: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 189: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 190: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 191: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 192: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 193: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 194: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 195: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 196: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	113, // 197: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 198: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 199: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 200: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 201: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	149, // 202: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 203: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 204: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 205: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	120, // 206: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	172, // 207: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	79,  // 208: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 209: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 210: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 211: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 212: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	109, // 213: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	132, // 214: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	135, // 215: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	137, // 216: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	139, // 217: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 218: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 219: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 220: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 221: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 222: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 223: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 224: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 225: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 226: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 227: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 228: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 229: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 230: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	119, // 231: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 232: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 233: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 234: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 235: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 236: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 237: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 238: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 239: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 240: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	114, // 241: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 242: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 243: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 244: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 245: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	164, // 246: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 247: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 248: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 249: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	121, // 250: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	173, // 251: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	80,  // 252: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 253: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 254: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 255: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 256: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	110, // 257: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	133, // 258: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	136, // 259: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	138, // 260: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	140, // 261: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	218, // [218:262] is the sub-list for method output_type
+	174, // [174:218] is the sub-list for method input_type
+	173, // [173:174] is the sub-list for extension type_name
+	172, // [172:173] is the sub-list for extension extendee
+	0,   // [0:172] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -15755,7 +15914,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   166,
+			NumMessages:   167,
 			NumExtensions: 1,
 			NumServices:   10,
 		},
