@@ -1,3 +1,4 @@
+// Package lockadvice words what commands and logs tell an operator about the rules that a host needs to take part in a restart lock.
 package lockadvice
 
 import (

@@ -95,6 +95,6 @@ func namesOfHost(c *config.Config) (names []string) {
 
 // hostNames returns all that this host is called. Some may be empty.
 func (s *Set) hostNames() []string {
-	alias, _ := s.names()
+	alias, _ := s.name.see("") // Run keeps it up to date
 	return slices.Concat([]string{alias}, s.otherNames)
 }

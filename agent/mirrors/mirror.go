@@ -21,22 +21,24 @@ import (
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
+	"syncagent/sync/wave"
 )
 
 // Mirror is a mirror or template with its commands, in an agent or in a process of its own.
 type Mirror struct {
 	*mirror.Mirror
 	title, mode string
-	service     string                 // see Setup.Service
-	template    *template.Source       // nil: it mirrors a prefix
-	rendered    *config.TemplateConfig // of the template
-	triggers    *trigger.Runner        // nil: none
-	triggerErr  string                 // why files in triggers_dir cannot be used; empty: all can
-	paused      bool                   // it does not run
-	closed      string                 // why it cannot run on this host at present; empty: it can
-	hung        bool                   // it does not run, because its path did not answer when it was made
-	rollouts    func() []string        // returns the prefixes whose rollout its files show; nil: not known
-	amend       func(*mirror.Status)   // see Setup
+	service     string                     // see Setup.Service
+	template    *template.Source           // nil: it mirrors a prefix
+	rendered    *config.TemplateConfig     // of the template
+	triggers    *trigger.Runner            // nil: none
+	triggerErr  string                     // why files in triggers_dir cannot be used; empty: all can
+	paused      bool                       // it does not run
+	closed      string                     // why it cannot run on this host at present; empty: it can
+	hung        bool                       // it does not run, because its path did not answer when it was made
+	rollouts    func() []string            // returns the prefixes whose rollout its files show; nil: not known
+	amend       func(*mirror.Status)       // see Setup
+	paces       func([]string) []wave.Pace // the same
 	log         *slog.Logger
 
 	commands    uint32 // that test a change, see commandsOf
@@ -96,6 +98,8 @@ type Setup struct {
 	Amend func(*mirror.Status)
 	// Lock takes restart locks for a mirror without restart_lock, whose changes say which ones they need. It may be nil.
 	Lock restartlock.User
+	// Paces returns further waves that a change of some paths must keep to, in a service. It may be nil.
+	Paces func(paths []string) []wave.Pace
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
 	// Poll is Options.Poll.
@@ -183,7 +187,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	one = &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.File),
-		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "",
+		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "", paces: s.Paces,
 	}
 	one.definer.settings = definingSettings(mc, &s)
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0

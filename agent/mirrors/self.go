@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"io/fs"
-	"log/slog"
 	"maps"
 	"os"
 	"path"
@@ -10,7 +9,6 @@ import (
 	"slices"
 
 	"syncagent/agent/config"
-	"syncagent/agent/lockadvice"
 	"syncagent/internal/selfpath"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
@@ -110,19 +108,4 @@ func (s Self) config(written *config.Config) (c *config.Config, patterns []strin
 		}
 	}
 	return c, patterns
-}
-
-// warnOfWaves logs the mirrors and templates of a configuration whose waves have no effect below {self}.
-func warnOfWaves(log *slog.Logger, written *config.Config) {
-	warn := func(kind, title, prefix string, c *config.ChangeConfig) {
-		if warning := lockadvice.OfWaves(prefix, c.Waves, c.RestartLock); warning != "" {
-			log.Warn(warning, kind, title)
-		}
-	}
-	for _, m := range written.Mirrors {
-		warn("mirror", m.Title(), m.Prefix, &m.ChangeConfig)
-	}
-	for _, t := range written.Templates {
-		warn("template", t.Title(), t.Prefix, &t.ChangeConfig)
-	}
 }

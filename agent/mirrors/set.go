@@ -113,7 +113,6 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	s.now, err = s.build(c)
 	if err == nil {
 		s.sharePrefixes()
-		warnOfWaves(o.Log, c)
 	}
 	return s, err
 }
@@ -141,7 +140,6 @@ func (s *Set) Replace(c *config.Config) error {
 	if err := next.newlyClosed(before); err != nil {
 		return err
 	}
-	warnOfWaves(s.o.Log, c)
 	s.schedule(c, next)
 	return nil
 }
@@ -204,6 +202,7 @@ func (s *Set) Run(ctx context.Context) error {
 	defer s.silence.contacts.save()
 	defer func() { s.keeper.close(s.o.Store.AgentTime()) }()
 	s.waits.save(s.o.Store.AgentTime()) // also a short run counts as the first
+	s.names()                           // for the definitions of the mirrors, before followName does it
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })

@@ -12,6 +12,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
+	"syncagent/sync/wave"
 )
 
 // A mirror in the agent and a service are described by the same record. Mirror.state makes it, and a service sends it to its agent, see
@@ -37,8 +38,9 @@ type state struct {
 	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	changed      time.Time     // when it last changed a file; zero: not since it started
 
-	changes        // see Mirror.changes
-	lacksLock bool // see lockGate.lacks; only in the states for a gate
+	changes               // see Mirror.changes
+	paces     []wave.Pace // of the waiting change; see Setup.Paces
+	lacksLock bool        // see lockGate.lacks; only in the states for a gate
 
 	// The agent adds these.
 	key   string      // tells it from others whose directories have the same name; empty: its directory does
@@ -133,6 +135,10 @@ func (s *state) addGate(g *waveGate) {
 		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
 		if lock := s.status.GetRestartLock(); lock != "" { // its hosts take a change one by one
 			s.gate.rounds = max(s.gate.rounds, len(g.locks.Others(lock))+1)
+		}
+		for _, p := range s.paces {
+			s.gate.rounds = max(s.gate.rounds, p.Steps.Rounds(g.Store.Policy().MemberCount()))
+			s.gate.Hold = max(s.gate.hold(), p.Hold)
 		}
 		s.status.WavesMs = s.gate.duration().Milliseconds()
 	}

@@ -186,6 +186,13 @@ func (g *waveGate) takesRollouts() bool {
 	return g.noted.state.status.GetRollouts()
 }
 
+// paces returns the further waves that the mirror's change must keep to.
+func (g *waveGate) paces() []wave.Pace {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.noted.state.paces
+}
+
 // lastVerdict returns how the check, commands and probe of the mirror's last change have ended. It is zero for a second gate.
 func (g *waveGate) lastVerdict() progress.Verdict {
 	g.mu.Lock()

@@ -78,6 +78,9 @@ func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer
 		s.takeCall(topic)
 		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
 	}
+	if len(q.GetOwn()) > 0 {
+		return s.answerOwn(asker, q)
+	}
 	var digest [sha256.Size]byte // of the question as it was sent
 	if q.GetFollower() != nil {
 		digest = digestOfQuestion(q, q.GetFollower().GetHoldMs())

@@ -130,6 +130,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 // part of it that one of these hosts has already run.
 func (g *waveGate) askOthers(ctx context.Context, now time.Time, change string, awaited, skips []mirror.Planned) (v wave.Verdict, passed []mirror.Planned) {
 	g.turn.Members(g.roster.readers)
+	g.turn.SetPaces(g.paces())
 	g.turn.SetDefinition(progress.Definition(g.pageQuestion(nil).GetDefinition()))
 	g.seeAskers(now)     // a host that has just asked this one was alive, and may have the change
 	g.setPasses(awaited) // a host that has signed that it runs the change need not be asked

@@ -53,7 +53,7 @@ func (g *waveGate) follower(change []mirror.Planned) *apiv1.WaveFollower {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return &apiv1.WaveFollower{
-		HoldMs: g.hold().Milliseconds(), Topic: g.topic(change), Passes: uint32(len(g.asked.passes)), HasRoll: len(g.turn.Roll()) > 0, Follows: g.turn.SeeksGuide(),
+		HoldMs: g.turn.Hold().Milliseconds(), Topic: g.topic(change), Passes: uint32(len(g.asked.passes)), HasRoll: len(g.turn.Roll()) > 0, Follows: g.turn.SeeksGuide(),
 	}
 }
 

@@ -137,7 +137,7 @@ func (g *waveGate) digestsOf(change []mirror.Planned) (digests [][sha256.Size]by
 	for _, page := range pagesOf(change) {
 		q := g.pageQuestion(page)
 		q.Change = g.forOtherHosts(q.GetChange())
-		digests = append(digests, digestOfQuestion(q, g.hold().Milliseconds()))
+		digests = append(digests, digestOfQuestion(q, g.turn.Hold().Milliseconds()))
 	}
 	return digests
 }

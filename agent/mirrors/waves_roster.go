@@ -13,7 +13,7 @@ import (
 // roster is the other hosts, as a look needs them.
 type roster struct {
 	hosts     map[wave.ID]p2p.PeerStatus
-	readers   []wave.ID // members that may read a part of the change
+	readers   []wave.ID // members that may read a part of the change, or may have their own part of its writes
 	connected []wave.ID // members
 
 	rights *acl.Policy // of which readers were made
@@ -34,6 +34,7 @@ func (g *waveGate) updateRoster(change string, awaited []mirror.Planned) {
 		*r = roster{hosts: map[wave.ID]p2p.PeerStatus{}, rights: rights, change: change}
 	}
 	r.connected = nil
+	source := g.ownSource()
 	var ofLock []record.PublicKey
 	if g.LockOnly {
 		ofLock = g.lockMates()
@@ -48,7 +49,10 @@ func (g *waveGate) updateRoster(change string, awaited []mirror.Planned) {
 			r.connected = append(r.connected, id)
 		}
 		reads := func(a mirror.Planned) bool { return rights.MayReadPath(p.Peer, a.Path) }
-		if !isCurrent && p.Member && slices.ContainsFunc(awaited, reads) {
+		if isCurrent || !p.Member || len(awaited) == 0 {
+			continue
+		}
+		if slices.ContainsFunc(awaited, reads) || len(g.counterparts(source, p.Peer)) > 0 {
 			r.readers = append(r.readers, id)
 		}
 	}

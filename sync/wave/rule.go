@@ -2,6 +2,7 @@ package wave
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"syncagent/internal/progress"
@@ -51,7 +52,8 @@ type tally struct {
 	ahead   int // wait, and come before the asking host
 	behind  int // wait, and come after it and after all that have the change
 	refused int
-	inDoubt bool     // see roles.doubts
+	inDoubt bool // see roles.doubts
+	paces   []Pace
 	lost    []*state // will say nothing about the change, and may have suffered from it
 
 	trying, absent, next, refusal *state // the host to name for each reason to wait
@@ -120,7 +122,7 @@ func count(hold time.Duration, self ID, others []state) tally {
 func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
 	hosts := max(t.all, t.census)
 	step, allowed := steps.current(t.healthy, hosts)
-	v := t.verdict(t.have+t.ahead < allowed, hold)
+	v := t.verdict(t.have+t.ahead < min(allowed, t.allowedByPaces(hosts)), hold)
 	v.Step, v.Hosts = step+1, hosts
 	return v
 }
@@ -163,13 +165,14 @@ func (t *tally) tooManyLost() Verdict {
 
 // settles reports whether a verdict stands without the hosts that come after the tallied ones.
 func (t *tally) settles(steps Steps, v Verdict) bool {
+	relative := steps.relative() || slices.ContainsFunc(t.paces, func(p Pace) bool { return p.Steps.relative() })
 	switch {
-	case t.healthy > 0 && t.census == 0 && steps.relative(): // the size of the step is not known
+	case t.healthy > 0 && t.census == 0 && relative: // the size of the step is not known
 		return false
 	case !v.Take:
 		return t.ahead+t.behind >= lookBeyond
 	case t.healthy == 0: // any host may have gone first while this one was away
 		return false
 	}
-	return steps.open(v.Step-1) || t.behind >= lookBeyond
+	return (steps.open(v.Step-1) && !t.isPaced(v.Hosts)) || t.behind >= lookBeyond
 }

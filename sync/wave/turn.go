@@ -22,8 +22,11 @@ const (
 // goroutine at a time may use it.
 type Turn struct {
 	steps Steps
-	hold  time.Duration
+	hold  time.Duration // ownHold, or that of a pace
 	self  ID
+
+	ownHold time.Duration
+	paces   []Pace // see SetPaces
 
 	hosts    map[ID]*host
 	order    []*host // the same, in their order; nil: to be sorted again
@@ -84,7 +87,7 @@ type about struct {
 
 // NewTurn returns the Turn of the host self.
 func NewTurn(steps Steps, hold time.Duration, self ID) *Turn {
-	return &Turn{steps: steps, hold: hold, self: self, hosts: map[ID]*host{}}
+	return &Turn{steps: steps, hold: hold, ownHold: hold, self: self, hosts: map[ID]*host{}}
 }
 
 func (t *Turn) host(id ID) *host {

@@ -79,6 +79,7 @@ func (t *Turn) tally(now time.Time, window []*host) (sum tally, away int) {
 		}
 	}
 	sum = count(t.hold, t.self, others)
+	sum.paces = t.paces
 	sum.inDoubt = slices.ContainsFunc(window, roles.doubts)
 	for _, s := range sum.lost {
 		t.hosts[s.id].lost = true

@@ -31,6 +31,7 @@ type lockForm struct {
 	service, rollback, template bool
 	shared                      bool // all have the same file
 	waves                       bool
+	unlocked                    bool // it has no restart lock
 	bare                        bool // it has no probe, so nothing is rolled back without rollback
 	asks                        bool // its check is appAsks
 
@@ -107,6 +108,9 @@ func (c *cluster) install(h *host) {
 		check = fmt.Sprintf(appAsks, h.dir)
 	}
 	settings := [][2]string{{"restart-lock", "/locks/db"}, {"check", check}, {"on-change", fmt.Sprintf(appRestart, h.dir, h.name)}}
+	if c.form.unlocked {
+		settings = settings[1:]
+	}
 	if !c.form.bare {
 		settings = append(settings, [2]string{"probe", fmt.Sprintf(appProbe, h.dir, h.name)}, [2]string{"hold", "4s"})
 	}
@@ -240,6 +244,10 @@ func (c *cluster) awaitLoaded(text string, hosts ...*host) {
 	c.t.Helper()
 	for _, h := range hosts {
 		c.await(h.name+" loads "+text, func() bool { return c.loaded(h) == text })
+	}
+	if c.form.unlocked {
+		time.Sleep(time.Minute) // for the last probe
+		return
 	}
 	for _, h := range hosts {
 		c.await(h.name+" is done", func() bool { return h.try("get", "/locks/db/"+h.name+"/lock").stdout == "idle" })

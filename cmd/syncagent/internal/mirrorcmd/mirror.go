@@ -109,9 +109,6 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 	if f.service != "" || f.dryRun {
 		warnOfOwner(env, &f.settings, args[1])
 	}
-	if f.follows() || f.service != "" {
-		warnOfWaves(env, args[0], f.stateDir, &f.settings.ChangeConfig)
-	}
 	return keepDirectory(ctx, env, args[0], args[1], f)
 }
 

@@ -93,9 +93,6 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 	if f.follow && f.service == "" {
 		env.BecomeDaemon(ctx)
 	}
-	if f.follow || f.service != "" {
-		warnOfWaves(env, f.template.Prefix, f.stateDir, &f.template.ChangeConfig)
-	}
 	return render(ctx, env, args[0], args[1], f)
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/agent/lockadvice"
-	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -58,16 +57,6 @@ func wavesWarner(env *cli.Env, target string) func(string) {
 		return nil
 	}
 	return func(warning string) { env.Warn("%s: %s", target, warning) }
-}
-
-// warnOfWaves says so if the waves of a service or a running command have no effect at its prefix.
-func warnOfWaves(env *cli.Env, prefix, stateDir string, settings *config.ChangeConfig) {
-	if len(settings.Waves) > 0 && stateDir != "" {
-		prefix = services.WrittenPrefix(stateDir, prefix)
-	}
-	if warning := lockadvice.OfWaves(prefix, settings.Waves, settings.RestartLock); warning != "" {
-		env.Warn("%s", warning)
-	}
 }
 
 // warnOfLockRules says so if the policy keeps this host out of a restart lock. Lock may be empty.

@@ -65,23 +65,3 @@ func TestMirrorWarnsInTheDirectoryOfAnotherUser(t *testing.T) {
 		}
 	}
 }
-
-func TestServiceWarnsOfWavesBelowSelf(t *testing.T) {
-	fakeSystemd(t)
-	t.Chdir(t.TempDir())
-	if err := os.WriteFile("template", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for args, warns := range map[string]bool{
-		"mirror /hosts/{self} dir --waves 1,+1":                         true,
-		"render template file --prefix /hosts/{self} --waves 1":         true,
-		"mirror /hosts/{self} dir":                                      false,
-		"mirror /hosts {self} --waves 1,+1":                             false,
-		"mirror /hosts/{self} dir --waves 1,+1 --restart-lock /locks/a": false,
-	} {
-		said := withoutAgent(t, args+" --on-change true --service a")
-		if strings.Contains(said, "warning: waves do not protect /hosts/{self}") != warns || strings.Contains(said, "docs/restart-lock.md") != warns {
-			t.Errorf("%s: %s", args, said)
-		}
-	}
-}

@@ -108,7 +108,6 @@ func (p *planner) show(ctx context.Context, e edit) {
 			p.say(p.env.Note, "%s: %s to %s, %s", title, e.next.From, e.next.To, countOf(has))
 		}
 		p.warnOfNothing(e.next, has)
-		p.warnOfWaves(e)
 	}
 	if e.old != nil && (e.next == nil || e.old.Heir([]services.Definition{*e.next}) == nil) {
 		p.showEnd(ctx, e)

@@ -3,44 +3,15 @@ package servicesedit
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"syncagent/acl"
 	"syncagent/agent/lockadvice"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/restartlock"
-	"syncagent/sync/wave"
 )
 
-// This file has the warnings of a plan about hosts that restart an application together, or that cannot use its restart lock.
-
-// warnOfWaves says where the waves of a service do not do what they seem to.
-func (p *planner) warnOfWaves(e edit) {
-	d := e.next
-	if warning := lockadvice.OfWaves(d.Prefix(), d.Waves(), d.Lock()); warning != "" {
-		p.say(p.env.Warn, "%s: %s", d, warning)
-	}
-	if d.Lock() != "" || !d.RunsCommandsAfter(e.old) {
-		return
-	}
-	together := services.LargestWave(len(p.hosts))
-	if step, exceeded := exceedsLastStep(d.Waves(), together, len(p.hosts)); exceeded {
-		p.say(p.env.Warn, "%s: its command runs on %d of %d hosts together, because the step %s of its waves does not apply to a services file; %s",
-			d, together, len(p.hosts), step, lockadvice.Remedy)
-	}
-}
-
-// exceedsLastStep reports whether waves end with a step such as +2 that allows fewer of n hosts at a time, and returns that step.
-func exceedsLastStep(waves []string, together, n int) (step string, exceeded bool) {
-	if len(waves) == 0 {
-		return "", false
-	}
-	step = waves[len(waves)-1]
-	more, plus := strings.CutPrefix(step, "+")
-	allowed, _, _ := wave.Size(more, n) // Parse has checked it
-	return step, plus && together > allowed
-}
+// This file has the warnings of a plan about hosts that cannot use the restart lock of a service.
 
 // warnOfLockRules names the hosts that the policy keeps out of the restart locks of their services. It returns the rules that
 // are missing.

@@ -1,0 +1,295 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/staging"
+	"syncagent/crdtstore"
+	"syncagent/internal/filter"
+	"syncagent/internal/progress"
+	"syncagent/internal/record"
+	"syncagent/internal/selfpath"
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// Below {self}, no other host has the paths of a change, and often none may read them. But one write, such as an import, may have a part
+// for each host. So a gate asks about writes instead of paths, and each host answers for its own part of them:
+//
+//  1. The gate of /app/web1 finds its counterpart on web2, /app/web2, by exchanging the names. So it does not matter who has expanded {self}.
+//  2. Its question names that prefix, and one version of each write under a number in place of its path.
+//  3. web2 looks up what these writes have changed below /app/web2, and answers as if it had been asked about that.
+//
+// No path of one host reaches the other. If the part of web2 has been replaced or repaired since, its pass only ends its refusal: it has
+// never run the write as it was.
+
+// source returns the part of the store that a mirror follows: its prefix, or the path of its single value.
+func (s *state) source() string {
+	name := filter.OnlyName(s.include)
+	if name == "" || s.status.GetMode() == api.ModeTemplate {
+		return s.status.GetPrefix()
+	}
+	return record.Join(s.status.GetPrefix(), name)
+}
+
+// counterparts returns the prefixes that are to another host what a prefix is to this one. It leaves out those that the host may not read.
+func (n *waveNetwork) counterparts(prefix string, host record.PublicKey) []string {
+	rights := n.Store.Policy()
+	all := selfpath.Counterparts(prefix, rights.Alias(n.Store.Self()), rights.Alias(host))
+	return slices.DeleteFunc(all, func(p string) bool { return p == prefix || !rights.MayReadPath(host, p) })
+}
+
+// ownSource returns the source of the mirror, or nothing if it has no waves of its own.
+func (g *waveGate) ownSource() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.LockOnly {
+		return ""
+	}
+	return g.noted.state.source()
+}
+
+// ask asks one host about a change. If that host has a counterpart of the mirror, it is asked about the writes below the mirror's prefix,
+// and about the paths of the rest, such as a stored template. Follower is nil in a small network.
+func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirror.Planned, follower *apiv1.WaveFollower) (reply, error) {
+	source := g.ownSource()
+	prefixes := g.counterparts(source, host)
+	if len(prefixes) == 0 {
+		return g.askPaths(ctx, host, change, follower)
+	}
+	isOwn := func(p mirror.Planned) bool { return record.Covers(source, p.Path) }
+	rest := slices.DeleteFunc(slices.Clone(change), isOwn)
+	own := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !isOwn(p) })
+	all := reply{Answer: wave.Answer{Kind: wave.NotParticipating}}
+	for _, page := range pagesOf(oneOfEachWrite(own)) {
+		next, has, err := g.askWrites(ctx, host, prefixes, page)
+		if err != nil {
+			return reply{}, err
+		}
+		if !has {
+			break
+		}
+		all.Answer, all.ofWrites = together(all.Answer, next), true
+	}
+	switch {
+	case !all.ofWrites:
+		return g.askPaths(ctx, host, change, follower)
+	case len(rest) == 0:
+		return all, nil
+	}
+	shared, err := g.askPaths(ctx, host, rest, nil)
+	all.Answer = together(all.Answer, shared.Answer)
+	return all, err
+}
+
+// oneOfEachWrite returns the first version of each write in a change, with the newest version that the write replaces.
+func oneOfEachWrite(change []mirror.Planned) (writes []mirror.Planned) {
+	for _, p := range change { // those of a write are next to each other
+		last := len(writes) - 1
+		switch {
+		case last < 0 || writes[last].Version.Write != p.Version.Write:
+			writes = append(writes, p)
+		case p.Had.Compare(writes[last].Had) > 0:
+			writes[last].Had = p.Had
+		}
+	}
+	return writes
+}
+
+// askWrites asks a host about its own parts of some writes. Has is false if it has no mirror with one of the prefixes, or is of 0.9.0.
+func (g *waveGate) askWrites(ctx context.Context, host record.PublicKey, prefixes []string, writes []mirror.Planned) (a wave.Answer, has bool, err error) {
+	ctx, cancel := g.forQuestion(ctx, host)
+	defer cancel()
+	q := g.pageQuestion(writes)
+	q.Own, q.OwnPrefixes, q.Change = q.GetChange(), prefixes, nil
+	numbered, paths := slices.Clone(writes), map[string]string{}
+	for i, v := range q.GetOwn() {
+		v.Path = "/" + strconv.Itoa(i)
+		numbered[i].Path, paths[v.GetPath()] = v.GetPath(), writes[i].Path
+	}
+	report, err := g.send(ctx, host, q)
+	if err != nil || report.GetWave() == nil {
+		return a, false, cmp.Or(err, errUnanswered)
+	}
+	a = answerFrom(report.GetWave(), numbered)
+	a.Path, a.Obstacle.Path = paths[a.Path], paths[a.Obstacle.Path]
+	return a, report.GetWave().GetOwn(), nil
+}
+
+// together returns the answer about a change, given the answers about two parts of it.
+func together(a, b wave.Answer) wave.Answer {
+	weight := func(of wave.Answer) int {
+		return slices.Index([]wave.Kind{wave.NotParticipating, wave.Healthy, wave.Waits, wave.Tries, wave.Refused}, of.Kind)
+	}
+	if weight(a) > weight(b) {
+		a, b = b, a
+	}
+	return withPage(a, b)
+}
+
+// answerOwn answers a question about writes, for the counterparts of the asking mirror.
+func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.WaveAnswer, error) {
+	writes, err := waitingOf(q.GetOwn())
+	if err != nil || max(len(writes), len(q.GetOwnPrefixes())) > wavesPaths {
+		return nil, cmp.Or(err, errors.New("too many writes"))
+	}
+	isCounterpart := func(m state) bool {
+		named := m.hasWaves(q.GetWaves()) && slices.Contains(q.GetOwnPrefixes(), m.source())
+		return named && len(s.waves.counterparts(m.source(), asker)) > 0 // else the asker cannot have such a mirror
+	}
+	counterparts := slices.DeleteFunc(s.states(), func(m state) bool { return !isCounterpart(m) })
+	if len(counterparts) == 0 {
+		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
+	}
+	parts, err := ownPartsOf(s.o.Store, counterparts[0].source(), writes)
+	if err != nil {
+		return nil, err
+	}
+	parts, wasRepaired := s.withoutRepaired(parts, counterparts)
+	parts, mirrors := s.mirroredParts(parts, q.GetWaves(), isCounterpart)
+
+	asked := inquiry{tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
+	asked.definition = progress.Definition(q.GetDefinition())
+	numbers, whole := map[string]string{}, map[int]bool{} // by path; by the place of a write in the question
+	for _, p := range parts {
+		asked.change = append(asked.change, p.Planned)
+		asked.commands[p.Path], numbers[p.Path] = q.GetOwn()[p.write].GetCommand(), writes[p.write].Path
+		whole[p.write] = true
+	}
+	links := slices.Clone(asked.change)
+	for i, w := range writes {
+		if !whole[i] {
+			w.Path = "" // its number is no path of the store
+			links = append(links, w)
+		}
+	}
+	a, err := s.replyTo(s.waves.place(asker), asked, links, mirrors, q.GetWaves())
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case a.Kind == wave.Refused:
+		s.noteOwnRefusal(mirrors, isCounterpart, writes)
+	case a.Kind == wave.NotParticipating && a.Grounds == 0 && wasRepaired:
+		a.Kind = wave.Healthy // without For, as in withRepairs
+	case a.Kind == wave.NotParticipating && len(parts) == 0:
+		a.Queued = true // the writes may be on their way, so the asker must ask again just before it takes them
+	}
+	altered := wasRepaired || slices.ContainsFunc(parts, func(p ownPart) bool { return p.replaced })
+	a.Partial = a.Partial || len(whole) < len(writes) || altered || (a.Kind == wave.Healthy && hasRefusedAPart(mirrors, writes))
+	a.Path, a.Obstacle.Path = numbers[a.Path], numbers[a.Obstacle.Path]
+	m := messageOf(a.Answer)
+	m.Own = true
+	return m, nil
+}
+
+// ownPart is a path of this host that a write has changed, with the version that the store shows now.
+type ownPart struct {
+	mirror.Planned
+	write    int       // its place in the question
+	of       record.ID // names that write
+	replaced bool      // a later write has changed the path again
+}
+
+// ownPartsOf returns the parts of some writes below a prefix, the newest first. Each has in Had the version that this host has got
+// together with the one that the asking host runs.
+func ownPartsOf(store staging.Store, prefix string, writes []mirror.Planned) (parts []ownPart, err error) {
+	snap, err := store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	places, oldest := map[record.ID]int{}, writes[0].Version.HLC
+	for i, w := range writes {
+		places[w.Version.Write], oldest = i, min(oldest, w.Version.HLC)
+	}
+	var recent []crdtstore.Item
+	note := func(item crdtstore.Item) error {
+		if item.Version.HLC >= oldest && !record.Reserved(item.Path) {
+			recent = append(recent, item)
+		}
+		return nil
+	}
+	err = errors.Join(snap.Names(prefix, note), snap.Deleted(prefix, note))
+	if err != nil {
+		return nil, err
+	}
+	for _, now := range recent {
+		history, _ := snap.History(now.Path, false) // the newest first; without it, only the present version counts
+		history = slices.Insert(history, 0, now)
+		i := slices.IndexFunc(history, func(item crdtstore.Item) bool {
+			_, asked := places[item.Version.Write]
+			return asked
+		})
+		if i < 0 {
+			continue
+		}
+		of := history[i].Version.Write
+		p := ownPart{Planned: mirror.Planned{Path: now.Path, Version: now.Version}, write: places[of], of: of, replaced: i > 0}
+		for _, item := range history {
+			if item.Version.Write == writes[p.write].Had.Write {
+				p.Had = item.Version
+			}
+		}
+		parts = append(parts, p)
+	}
+	slices.SortFunc(parts, func(a, b ownPart) int { return b.Version.Compare(a.Version) })
+	return parts, nil
+}
+
+// withoutRepaired leaves out the replaced parts of the writes that no mirror is trying or failing with any more, and reports whether there
+// were any. What becomes of their successors then says nothing about those writes.
+func (s *Set) withoutRepaired(parts []ownPart, mirrors []state) (rest []ownPart, wasRepaired bool) {
+	open := map[record.ID]bool{}
+	for _, m := range mirrors {
+		s.waves.memory.complete(m.gate)
+		for _, p := range m.reachedBy(m.gate.versions()) {
+			open[p.Version.Write] = true
+		}
+	}
+	rest = slices.DeleteFunc(slices.Clone(parts), func(p ownPart) bool { return p.replaced && !open[p.of] })
+	return rest, len(rest) < len(parts)
+}
+
+// mirroredParts returns the parts that a counterpart has a file for, and all mirrors with some steps. Only the counterparts have files.
+func (s *Set) mirroredParts(parts []ownPart, steps []string, isCounterpart func(state) bool) (mirrored []ownPart, mirrors []state) {
+	var of []progress.PathVersion
+	for _, p := range parts {
+		of = append(of, progress.PathVersion{Path: p.Path, Version: p.Version})
+	}
+	mirrors = s.alike(steps, of)
+	files := make([][]fileState, len(mirrors))
+	for i, p := range parts {
+		if !slices.ContainsFunc(mirrors, func(m state) bool { return isCounterpart(m) && m.files[i].mirrored }) {
+			continue
+		}
+		mirrored = append(mirrored, p)
+		for n, m := range mirrors {
+			f := m.files[i]
+			if !isCounterpart(m) {
+				f = fileState{}
+			}
+			files[n] = append(files[n], f)
+		}
+	}
+	for n := range mirrors {
+		mirrors[n].files = files[n]
+	}
+	return mirrored, mirrors
+}
+
+// noteOwnRefusal records that the counterparts have stopped some writes. The repair may be a write for this host alone, so a later pass
+// here proves nothing for the others.
+func (s *Set) noteOwnRefusal(mirrors []state, isCounterpart func(state) bool, writes []mirror.Planned) {
+	for i, m := range mirrors {
+		if isCounterpart(m) {
+			s.waves.memory.noteRefusedParts(&mirrors[i], writes)
+		}
+	}
+}

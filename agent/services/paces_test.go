@@ -1,0 +1,24 @@
+//go:build linux && !client
+
+package services
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"syncagent/sync/wave"
+)
+
+func TestFileKeepsToTheWavesOfTheServicesThatItChanges(t *testing.T) {
+	service := func(to string, flags map[string]string) Definition {
+		return Definition{From: "/app", To: to, Flags: flags}
+	}
+	untouched := service("/a", map[string]string{"waves": `["1","+5"]`})
+	slow := service("/b", map[string]string{"waves": `["1","+1"]`, "hold": "1m"})
+	got := pacesBetween([]Definition{untouched, slow}, []Definition{untouched, service("/b", nil)})
+	want := []wave.Pace{{Steps: wave.Steps{"1", "+1"}, Hold: time.Minute}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
