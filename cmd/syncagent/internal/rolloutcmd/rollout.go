@@ -101,11 +101,11 @@ func (o *stepOptions) waysOn(prefix string) string {
 }
 
 func waysOn(quotedArgs string, probes bool) string {
-	probe := ""
+	const orStop = " takes the next steps, `syncagent rollout stop %[1]s` takes the change back"
 	if probes {
-		probe = " --probe COMMAND"
+		return fmt.Sprintf("`syncagent rollout continue %[1]s --probe COMMAND`"+orStop, quotedArgs)
 	}
-	return fmt.Sprintf("`syncagent rollout continue %[1]s%[2]s` takes the next steps, `syncagent rollout stop %[1]s` takes the change back", quotedArgs, probe)
+	return fmt.Sprintf("`syncagent rollout continue %[1]s`"+orStop, quotedArgs)
 }
 
 // newDriver returns what takes the steps.
