@@ -149,7 +149,7 @@ func listTopByHTTP(h *process.Host) {
 func servicesCost(dir string, _ sizes, r results) error {
 	h := processes(1)[0]
 	dryRun := func(services int) float64 {
-		text := "\"*\":\n  mirrors:\n"
+		text := "\"@hosts\":\n  mirrors:\n"
 		for i := range services {
 			text += fmt.Sprintf("    - {name: s%d, prefix: /s/%[1]d, dir: /srv/s%[1]d}\n", i)
 		}
