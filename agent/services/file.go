@@ -93,12 +93,12 @@ func (f *File) For(name string, groups []string) (all []Definition, err error) {
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(all, func(other Definition) bool { return collide(&d, &other, (*Definition).mayBeFile) })
+		other := findBy(all, func(other *Definition) bool { return collide(&d, other, (*Definition).mayBeFile) })
 		switch {
-		case i < 0:
+		case other == nil:
 			all = append(all, d)
-		case !all[i].equal(&d):
-			return nil, fmt.Errorf("%s of %s and %s of %s have the same name or files", &all[i], all[i].group, &d, d.group)
+		case !other.equal(&d):
+			return nil, fmt.Errorf("%s of %s and %s of %s have the same name or files", other, other.group, &d, d.group)
 		}
 	}
 	if len(all) > maxServices {
@@ -118,7 +118,7 @@ func (f *File) CheckAgainst(name string, policy *inforce.Policy) error {
 			faults = append(faults, g.Fault("", err.Error()))
 		}
 	}
-	for _, h := range HostsOf(policy) {
+	for _, h := range f.onePerRole(HostsOf(policy)) {
 		if _, err := f.For(h.Alias, h.Groups); err != nil && len(faults) == 0 {
 			faults = append(faults, config.Fault{Message: fmt.Sprintf("on %s: %v", h.Alias, err)})
 		}
@@ -136,7 +136,7 @@ type Change struct {
 // Compare returns the changes that lead from one list of services to another.
 func Compare(before, after []Definition) (changes []Change) {
 	for _, d := range after {
-		switch old := find(before, d.Unit()); {
+		switch old := findBy(before, d.sameUnit); {
 		case old == nil:
 			changes = append(changes, Change{Verb: "add", Service: d.String()})
 		case !old.equal(&d):
@@ -144,7 +144,7 @@ func Compare(before, after []Definition) (changes []Change) {
 		}
 	}
 	for _, d := range before {
-		if find(after, d.Unit()) == nil {
+		if findBy(after, d.sameUnit) == nil {
 			changes = append(changes, Change{Verb: "remove", Service: d.String()})
 		}
 	}

@@ -22,7 +22,11 @@ import (
 
 // collide reports whether two services cannot run on one host. IsFile is asked about a mirror that lies in the other one.
 func collide(a, b *Definition, isFile func(*Definition) bool) bool {
-	return a.Unit() == b.Unit() || a.To == b.To || a.liesIn(b) && !isFile(a) || b.liesIn(a) && !isFile(b)
+	return a.sameUnit(b) || a.To == b.To || a.liesIn(b) && !isFile(a) || b.liesIn(a) && !isFile(b)
+}
+
+func (d *Definition) sameUnit(other *Definition) bool {
+	return d.Name == other.Name && d.Kind == other.Kind
 }
 
 func (d *Definition) liesIn(outer *Definition) bool {
@@ -97,7 +101,7 @@ func (f *File) CheckNested(ctx context.Context, env *Env, name string, policy *i
 		}
 		return asked[d.From]
 	}
-	for _, h := range HostsOf(policy) {
+	for _, h := range f.onePerRole(HostsOf(policy)) {
 		all, _ := f.For(h.Alias, h.Groups) // CheckAgainst reports that
 		if err := checkNested(all, isFile); err != nil {
 			return config.Faults{{Message: fmt.Sprintf("on %s: %v", h.Alias, err)}}.ServicesErr(name)

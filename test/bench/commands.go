@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/internal/record"
 	"syncagent/test/process"
 )
 
@@ -38,7 +40,7 @@ var commandRatios = []ratio{
 	{"depth", "`ls --depth 1` in a full store", "an empty store", 1.2},
 	{"depth, Go", "the same list by the Go client", "an empty store", 1.2},
 	{"depth, HTTP", "the same list by HTTP with JSON", "an empty store", 1.2},
-	{"services", "`services apply --dry-run` of 100 services", "10 services", 12},
+	{"services", "`services apply --dry-run` of 100 services on 1,000 hosts", "10 on 100", 12},
 }
 
 func commandGoals() (all []goal) {
@@ -74,12 +76,8 @@ func leastCPU(h *process.Host, work func()) float64 {
 func commandCosts(dir string, _ sizes, r results) error {
 	h := processes(1)[0]
 	command := func(args ...string) float64 { return leastCPU(h, func() { h.Must(args...) }) }
-	file := func(name, text string) string {
-		check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-		return filepath.Join(dir, name)
-	}
 	render := func(functions, text string) float64 {
-		return command("render", file("template", text), "--functions", functions)
+		return command("render", textFile(dir, "template", text), "--functions", functions)
 	}
 	load := func(format string, count int) {
 		values := map[string]string{}
@@ -114,13 +112,19 @@ func commandCosts(dir string, _ sizes, r results) error {
 
 	names := command("ls", "/m/big")
 	r["history"] = command("history", "/m/big/", "-n", "1") / names
-	r["acl diff"] = command("acl", "diff", file("policy", h.Must("acl", "show")+"* /new read\n")) / names
+	r["acl diff"] = command("acl", "diff", textFile(dir, "policy", h.Must("acl", "show")+"* /new read\n")) / names
 
 	files := filepath.Join(dir, "files")
 	h.Must("export", "/m/flat", files)
 	tar := leastCPU(h, func() { check(exec.Command("tar", "-cf", filepath.Join(dir, "gnu.tar"), "-C", files, ".").Run()) })
 	r["export"] = command("export", "/m/flat", filepath.Join(dir, "our.tar")) / tar
 	return nil
+}
+
+// textFile writes a file, and returns its path.
+func textFile(dir, name, text string) string {
+	check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	return filepath.Join(dir, name)
 }
 
 // repeated makes work that is too short to time by itself.
@@ -148,15 +152,22 @@ func listTopByHTTP(h *process.Host) {
 
 func servicesCost(dir string, _ sizes, r results) error {
 	h := processes(1)[0]
-	dryRun := func(services int) float64 {
+	dryRun := func(services, hosts int) float64 {
+		policy, group := "syncagent-policy 1\n@hosts peer\n@hosts / rw\n"+h.Identity+"\n", "group @hosts "+h.Name
+		for i := range hosts - 1 { // they never start
+			key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", i))
+			policy += fmt.Sprintf("identity h%d %s\n", i, record.KeyOf(key))
+			group += fmt.Sprint(" h", i)
+		}
+		h.Must("acl", "apply", textFile(dir, "policy", policy+group+"\n"), "-y")
 		text := "\"@hosts\":\n  mirrors:\n"
 		for i := range services {
 			text += fmt.Sprintf("    - {name: s%d, prefix: /s/%[1]d, dir: /srv/s%[1]d}\n", i)
 		}
-		file := filepath.Join(dir, "services.yaml")
-		check(os.WriteFile(file, []byte(text), 0o600))
+		file := textFile(dir, "services.yaml", text)
 		return leastCPU(h, func() { h.Must("services", "apply", file, "--dry-run") })
 	}
-	r["services"] = dryRun(100) / dryRun(10)
+	few := dryRun(10, scaled(100))
+	r["services"] = dryRun(100, scaled(1000)) / few
 	return nil
 }

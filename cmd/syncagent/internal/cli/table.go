@@ -67,6 +67,16 @@ func (c *Columns) widen(rows [][]string) {
 // Print writes the next rows of the table.
 func (c *Columns) Print(w io.Writer, rows [][]string) {
 	c.widen(rows)
+	for some := range slices.Chunk(rows, linesPerWrite) {
+		fmt.Fprint(w, c.lines(some))
+	}
+}
+
+// linesPerWrite saves system calls. A write has whole lines, because a mark for a colour must not be cut.
+const linesPerWrite = 256
+
+func (c *Columns) lines(rows [][]string) string {
+	var text strings.Builder
 	for _, r := range rows {
 		var line strings.Builder
 		for i, cell := range r {
@@ -75,8 +85,9 @@ func (c *Columns) Print(w io.Writer, rows [][]string) {
 				line.WriteString(strings.Repeat(" ", (*c)[i]-width(cell)+2))
 			}
 		}
-		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+		text.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
+	return text.String()
 }
 
 const (

@@ -179,10 +179,14 @@ type hostChange struct {
 // showChanges prints what a file changes on each host.
 func showChanges(env *cli.Env, running runningFiles, after *services.File) {
 	var changes []hostChange
+	old, next := signedRoles{}, rolesOf(after)
+	compared := map[[2]*role][]services.Change{}
 	for _, h := range running.hosts {
-		old, _ := running.on(h).For(h.Alias, h.Groups) // after an error the host runs none of them
-		now, _ := after.For(h.Alias, h.Groups)         // CheckAgainst has seen it
-		for _, c := range services.Compare(old, now) {
+		pair := [2]*role{old.of(running.on(h), h), next.of(h)}
+		if _, known := compared[pair]; !known {
+			compared[pair] = services.Compare(pair[0].services, pair[1].services)
+		}
+		for _, c := range compared[pair] {
 			changes = append(changes, hostChange{h.Alias, c})
 		}
 	}

@@ -63,13 +63,13 @@ func (e edit) title() string {
 // showPlan prints on standard error what a file changes for each group, and warns of services that would get no values. Running has the
 // files that the hosts of each group run. It reports whether anything changes.
 func showPlan(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string, running runningFiles, file *services.File) (changes bool) {
-	hosts := services.HostsOf(policy)
+	hosts, next := services.HostsOf(policy), rolesOf(file)
 	for _, group := range groups {
 		p := planner{env: env, group: group, next: map[string][]services.Definition{}, said: map[string]bool{}}
 		for _, h := range hosts {
 			if slices.Contains(h.Groups, group) {
 				p.hosts = append(p.hosts, h.Alias)
-				p.next[h.Alias], _ = file.For(h.Alias, h.Groups) // CheckAgainst has seen it
+				p.next[h.Alias] = next.of(h).services
 			}
 		}
 		for _, s := range running.of(group) {

@@ -92,12 +92,21 @@ type lack struct {
 // lacksOf returns the paths that services need, and of which some of their hosts may use nothing.
 func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 	hosts := services.HostsOf(policy)
+	bySubject := map[string][]acl.Rule{}
+	for _, r := range policy.File.Rules {
+		bySubject[r.Subject] = append(bySubject[r.Subject], r)
+	}
+	subjects := make([][]string, len(hosts))
+	for i, h := range hosts {
+		subjects[i] = append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
+	}
 	for _, group := range file.Groups() {
 		for _, d := range file.Of(group) {
 			for _, n := range needsOf(&d) {
 				l := lack{need: n, group: group, service: d.String()}
-				for _, h := range hosts {
-					if slices.Contains(h.Groups, group) && !n.partlyGranted(policy, h) {
+				for i, h := range hosts {
+					grants := func(subject string) bool { return n.partlyGranted(bySubject[subject], h.Alias) }
+					if slices.Contains(h.Groups, group) && !slices.ContainsFunc(subjects[i], grants) {
 						l.hosts = append(l.hosts, h.Alias)
 					}
 				}
@@ -119,15 +128,14 @@ func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules 
 	return rules
 }
 
-// partlyGranted reports whether a host has the right at the path, or somewhere below it.
-func (n need) partlyGranted(policy *cli.Policy, h services.Host) bool {
-	prefix := selfpath.Expand(n.path, h.Alias)
-	subjects := append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
-	return slices.ContainsFunc(policy.File.Rules, func(r acl.Rule) bool {
-		if r.Op&n.op == 0 || !slices.Contains(subjects, r.Subject) {
+// partlyGranted reports whether some rules give a host the right at the path, or somewhere below it.
+func (n need) partlyGranted(rules []acl.Rule, alias string) bool {
+	prefix := selfpath.Expand(n.path, alias)
+	return slices.ContainsFunc(rules, func(r acl.Rule) bool {
+		if r.Op&n.op == 0 {
 			return false
 		}
-		path := selfpath.Expand(r.Path, h.Alias)
+		path := selfpath.Expand(r.Path, alias)
 		return record.Covers(path, prefix) || record.Covers(prefix, path)
 	})
 }

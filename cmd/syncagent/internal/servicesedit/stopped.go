@@ -31,15 +31,14 @@ func askReports(ctx context.Context, env *cli.Env) map[string]*apiv1.HostReport 
 // warnOfStopped names the services of a file that do not run on some hosts, and says whether the file starts them.
 func warnOfStopped(env *cli.Env, reports map[string]*apiv1.HostReport, running runningFiles, file *services.File) {
 	staying, starting := map[string][]string{}, map[string][]string{} // hosts, by unit
+	old, next := signedRoles{}, rolesOf(file)
 	for _, h := range running.hosts {
 		names := reports[h.Key.String()].GetStoppedServices()
 		if len(names) == 0 {
 			continue
 		}
 		runs := cmp.Or(running.on(h), running.newest) // a follower that is restarting names no file
-		old, _ := runs.For(h.Alias, h.Groups)         // after an error the host runs none of them
-		now, _ := file.For(h.Alias, h.Groups)         // CheckAgainst has seen it
-		for _, e := range editsOf(old, now) {
+		for _, e := range editsOf(old.of(runs, h).services, next.of(h).services) {
 			if e.old == nil || e.next == nil {
 				continue
 			}
