@@ -96,7 +96,7 @@ func (c *Content) addFile(file string, expires bool) {
 // addTemplate renders a template of the store, which sees nothing of the host that runs it. Its own value counts, too.
 func (c *Content) addTemplate(ctx context.Context, env *Env, d *Definition) {
 	prefix := cmp.Or(d.Flags["prefix"], "/")
-	if count, err := ask(ctx, env, env.Agent.KV.Count, &apiv1.CountRequest{Prefix: prefix}); err == nil && count.GetCount() == 0 && prefix != "/" {
+	if prefix != "/" && isEmpty(ctx, env, prefix) {
 		c.Empty = append(c.Empty, prefix)
 	}
 	if !d.FromStore() {
@@ -110,7 +110,7 @@ func (c *Content) addTemplate(ctx context.Context, env *Env, d *Definition) {
 	}
 	used, _ := source.Values()
 	maps.DeleteFunc(used, func(_ string, v record.Version) bool { return v.IsZero() })
-	expiring, err := anyHasTTL(ctx, env, used)
+	expiring, err := anyHasTTL(ctx, env, mayHaveTTL(ctx, env, used))
 	if err != nil {
 		c.Unknown = api.ErrorOf(err).Message
 	}
@@ -122,6 +122,26 @@ func (c *Content) addTemplate(ctx context.Context, env *Env, d *Definition) {
 		}
 	}
 	c.addFile(d.To, expiring)
+}
+
+// isEmpty reports whether a prefix is known to have no value.
+func isEmpty(ctx context.Context, env *Env, prefix string) bool {
+	count, err := ask(ctx, env, env.Agent.KV.Count, &apiv1.CountRequest{Prefix: prefix})
+	return err == nil && count.GetCount() == 0
+}
+
+// mayHaveTTL returns the values of a template without those that a list shows to have no TTL. anyHasTTL needs a request for each.
+func mayHaveTTL(ctx context.Context, env *Env, used map[string]record.Version) map[string]record.Version {
+	rest := maps.Clone(used)
+	for paths := range slices.Chunk(slices.Sorted(maps.Keys(used)), api.MaxListed) {
+		_, _ = env.Agent.Entries(ctx, &apiv1.ListRequest{Paths: paths}, func(e *apiv1.Entry) error { // anyHasTTL reports a lasting error
+			if e.GetExpires() == nil {
+				delete(rest, e.GetPath())
+			}
+			return nil
+		})
+	}
+	return rest
 }
 
 // anyHasTTL reports whether one of the values of a template has a TTL, or has expired. One that this host may not read has none.

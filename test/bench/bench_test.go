@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/internal/testkit"
 )
 
 // TestMain lets the test's program play the other parts, too, when it starts itself once more.
@@ -59,6 +61,22 @@ func TestReloadTableRuns(t *testing.T) {
 	for _, cell := range []string{"put bytes, syncagent", "renewals disk 500", "mirror rest disk"} { // zero on a file system in memory
 		if r.show("", cell) == unmeasured {
 			t.Errorf("%s is missing", cell)
+		}
+	}
+}
+
+func TestCommandTableRuns(t *testing.T) {
+	testkit.Slow(t)
+	*scale = 0.001
+	r := results{}
+	for _, j := range jobsOf(commandStages()) {
+		if err := j.runHere(sizes{}, r); err != nil {
+			t.Fatalf("%s: %v", j.name, err)
+		}
+	}
+	for _, c := range commandRatios {
+		if r[c.figure] <= 0 {
+			t.Errorf("%s is %g", c.figure, r[c.figure])
 		}
 	}
 }

@@ -39,7 +39,10 @@ var painted = lazyregexp.New(paintMark + `\[[0-9]*m`)
 
 // width returns how many columns a cell takes on a terminal.
 func width(cell string) int {
-	return utf8.RuneCountInString(printable.Text(painted().ReplaceAllString(cell, "")))
+	if strings.Contains(cell, paintMark) {
+		cell = painted().ReplaceAllString(cell, "")
+	}
+	return utf8.RuneCountInString(printable.Text(cell))
 }
 
 // Table writes rows in aligned columns. An empty head prints none.
