@@ -73,3 +73,9 @@ func Counted[N int | int64](n N, noun string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
+
+// What FileUse.Live has in place of a version.
+const (
+	NoFile      = "-"
+	UnknownFile = "?"
+)

@@ -16,6 +16,9 @@ type NoMirrors struct{}
 // Status implements fleet.Mirrors.
 func (NoMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) { return nil, nil }
 
+// TriggerRuns implements fleet.Mirrors.
+func (NoMirrors) TriggerRuns() int64 { return 0 }
+
 // Ask implements fleet.Mirrors.
 func (NoMirrors) Ask([]progress.PathVersion) {}
 

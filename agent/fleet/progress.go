@@ -45,6 +45,7 @@ type hostProgress struct {
 	removal progress.PathVersion // a delete beside placed that the host is not done with; zero: none is known
 
 	activity *apiv1.MirrorActivity // comes with waiting; nil: not known
+	live     *record.Version       // see liveUpTo; nil: not known
 }
 
 // readersOf returns all members that may read one of the paths, this agent first, the others by name.
@@ -264,6 +265,12 @@ func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgr
 	if !shown.IsZero() {
 		out.Version = shown.String()
 	}
+	if h.live != nil && !slices.ContainsFunc(h.placed, func(v progress.PathVersion) bool { return !c.MayRead(p, v.Path) }) {
+		out.Live = new("")
+		if !h.live.IsZero() {
+			out.Live = new(h.live.String())
+		}
+	}
 	return out
 }
 
@@ -323,6 +330,7 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 		}
 	}
 	q.askWhyWaiting(ctx, hosts)
+	q.askLive(ctx, hosts, deleted, timeout)
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"syncagent/agent/api"
 	"syncagent/agent/fleet"
 	"syncagent/agent/rollout"
 	"syncagent/internal/progress"
@@ -97,6 +98,9 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 		return f
 	case one.template != nil:
 		f.Progress, f.mirrored = one.textWith(path, v, visible)
+		if f.Missing {
+			f.inOldText = one.inText(path)
+		}
 	case !one.Takes(path):
 		return f
 	case one.paused:
@@ -166,6 +170,20 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	s = one.WithAside(path, s)
 	s.Version, s.FaultOf = used, record.Version{}
 	return s, mirrored
+}
+
+// inText returns the version of a value that the file of a template was rendered from, as fileState.inOldText.
+func (one *Mirror) inText(path string) string {
+	file, _ := one.Progress(one.template.Path())
+	switch {
+	case file.Missing, file.Unmanaged:
+		return ""
+	case file.Version.IsZero():
+		return api.NoFile
+	case file.MadeOf == nil:
+		return ""
+	}
+	return cmp.Or(versionText(file.MadeOf[path]), api.NoFile)
 }
 
 // stageOf returns how far a mirror is with the version in a question.

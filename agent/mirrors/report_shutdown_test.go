@@ -24,6 +24,8 @@ func TestServiceSaysThatItsHostStopsOnlyIfSystemdSaysSo(t *testing.T) {
 	}{
 		{"1", "stopping", context.Canceled, false, true},
 		{"1", "stopping", context.Canceled, true, false},
+		{"1", "17 syncagent.service restart waiting", context.Canceled, false, true},
+		{"1", "17 syncagent.service stop waiting", context.Canceled, false, false},
 		{"1", "degraded", context.Canceled, false, false},
 		{"1", "stopping", interrupt.ErrSignal, false, false},
 		{"", "stopping", context.Canceled, false, false},

@@ -46,6 +46,7 @@ type services struct {
 	unsaved  bool                   // writing kept has failed, and that is logged
 	answered chan struct{}          // closed and replaced when one has answered
 	held     heldFiles
+	runs     int64 // of the triggers of all services, since the agent first heard of each
 }
 
 // serviceInfo is what is kept of a service.
@@ -72,6 +73,7 @@ type service struct {
 	gate       *waveGate // nil: its changes do not wait for other hosts
 	removed    bool      // its end is no fault; set by markRemoved until its next report
 	returns    bool      // it has ended with its host, or has not reported since the agent's start; see mayStillReport
+	runs       int64     // of its triggers, as far as they are in services.runs
 	slot       *commandSlot
 	copiesSlot *commandSlot                     // an erasure asks every second, and must not make the commands of operators fail as busy
 	shownAs    string                           // see rename

@@ -87,6 +87,7 @@ type Set struct {
 
 	mu        sync.Mutex
 	now, next *group
+	endedRuns int64 // of the triggers of the mirrors that reloads have replaced
 }
 
 // NewSet makes the mirrors of a configuration, which start with Run.
@@ -235,6 +236,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 		s.pauses.note(s.current(), g, s.o.Store.AgentTime())
 		r.stopOthers(g)
 		s.mu.Lock()
+		s.endedRuns += runsOf(s.now.without(g))
 		s.now = g
 		if s.next == g {
 			s.next = nil

@@ -33,7 +33,8 @@ type state struct {
 	template  string             // digest of its template; empty: it has none, or does not say
 	commands  []string           // the prefixes after whose change it runs on_change or a trigger
 
-	definition progress.Definition
+	definition                progress.Definition
+	sharedOutput, sharedScope string // see mirror.Status
 
 	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	changed      time.Time     // when it last changed a file; zero: not since it started
@@ -69,6 +70,17 @@ type changes struct {
 type fileState struct {
 	mirror.Progress
 	mirrored bool // false: the mirror has no file for the path, and nothing else is set
+
+	// inOldText is the version in the file of a template that lacks the latest text, as live returns it; empty: not known.
+	inOldText string
+}
+
+// live returns the version of the path that the file has, as in apiv1.FileUse.
+func (f *fileState) live() string {
+	if f.Missing || f.Unmanaged {
+		return cmp.Or(f.inOldText, api.UnknownFile)
+	}
+	return cmp.Or(versionText(f.Version), api.NoFile)
 }
 
 // runs reports whether the files of the mirror follow the store at present.
@@ -102,6 +114,7 @@ func (one *Mirror) state() state {
 		triesWith: one.waveSettings().Tests, commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
 	}
 	s.definition = one.definer.definition(one.template)
+	s.sharedOutput, s.sharedScope = endOfOutput(status.SharedOutput), status.SharedScope
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""
 	s.status.LockWait = one.lockWait()

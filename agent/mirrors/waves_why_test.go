@@ -31,6 +31,32 @@ func TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror(t *testing.T) {
 	}
 }
 
+func TestG7_FollowerSharesOnlyTheOutputOfItsServiceWithItsReaders(t *testing.T) {
+	follower := state{
+		status:       &apiv1.Mirror{Prefix: api.ServicesPrefix, Mode: "pull", State: string(mirror.StateIncomplete), LastOutput: "of all services"},
+		sharedOutput: "of the app", sharedScope: "/app",
+		last: progress.Verdict{Result: progress.ResultRefused}, gate: &gateState{aside: &gateState{}},
+	}
+	for reads, want := range map[string]string{"/app": "of the app/app", "/other": ""} {
+		mayRead := func(path string) bool { return record.AnyCovers([]string{reads, api.ServicesPrefix}, path) }
+		got := explain([]state{follower}, []string{api.ServicesPrefix + "/hosts"}, mayRead).GetActivity()
+		if got.GetOutput()+got.GetScope() != want {
+			t.Errorf("a reader of %s gets %v", reads, got)
+		}
+	}
+}
+
+func TestReportFitsAnAgentOfTheLastRelease(t *testing.T) {
+	for revision, sent := range map[uint32]bool{0: false, 8: false, reportRevision: true} {
+		r := (&state{sharedOutput: "text", sharedScope: "/app"}).message()
+		r.Answers = []*apiv1.MirrorAnswer{{InOldText: "-"}}
+		fitRevision(r, revision)
+		if got := r.GetState().GetSharedOutput() + r.GetState().GetSharedScope() + r.GetAnswers()[0].GetInOldText(); (got != "") != sent {
+			t.Errorf("revision %d gets %q", revision, got)
+		}
+	}
+}
+
 func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
 	const brief = "web2 stopped it: the check refused it"
 	stopped := decision{Turn: mirror.Turn{Held: true, Why: brief + " (step 1 of 2, /app/a): secret"}, brief: brief}

@@ -104,13 +104,12 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	_, conflicts := c.s.Mirrors.Conflicts()
 	metric("mirror_conflicts_total", "Changes in mode both that lost to one whose author had not seen them, as reported by this host.", float64(conflicts))
-	var runs, failing, pending float64
+	var failing, pending float64
 	for _, t := range s.GetTriggers() {
-		runs += float64(t.GetRuns())
 		failing += asFloat(t.GetLastExit() != 0)
 		pending += asFloat(t.GetPending())
 	}
-	metric("trigger_runs_total", "Commands run by triggers since the agent started or was reloaded.", runs)
+	metric("trigger_runs_total", "Commands run by triggers since the agent started.", float64(c.s.Mirrors.TriggerRuns()))
 	metric("triggers_failing", "Triggers whose last run failed.", failing)
 	metric("triggers_pending", "Triggers that have not run for a change yet.", pending)
 }

@@ -137,6 +137,9 @@ type Status struct {
 	LastCheck   time.Time // when everything was last compared
 	ProbeFails  string    // the one of Notes which says that the probe fails after a forced step; empty: it does not
 	KeepsVoid   bool      // LastError says that the file of a Composer has an expired or revoked value
+
+	// SharedOutput is the part of LastOutput that hosts may see if they may read SharedScope. Only a caller can know and set that.
+	SharedOutput, SharedScope string
 }
 
 // Problem is one path that cannot be mirrored, and why.

@@ -2315,7 +2315,10 @@ type HostProgress struct {
 	// time.
 	Activity *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
 	// Only for a RolloutRequest with uses_of.
-	Uses          *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
+	Uses *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
+	// Only from Rollout: the version that its files have. For several paths, it is the newest one in them that is older than every change
+	// which they lack. Empty: it has no such file. Absent: not known.
+	Live          *string `protobuf:"bytes,31,opt,name=live,proto3,oneof" json:"live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2441,6 +2444,13 @@ func (x *HostProgress) GetUses() *FileUses {
 	return nil
 }
 
+func (x *HostProgress) GetLive() string {
+	if x != nil && x.Live != nil {
+		return *x.Live
+	}
+	return ""
+}
+
 // FileUses says how the mirrors and templates of a host use some paths.
 type FileUses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2500,7 +2510,9 @@ type FileUse struct {
 	SameText bool `protobuf:"varint,5,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
 	// Equal for mirrors with the same commands, template and waves, as progress.Definition; 0: it does not say. Callers of the API can
 	// compare only those of one response.
-	Definition    uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
+	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
+	// For each of the paths, the version that is in the file: "-" if there is none, and "?" if that is not known. Hosts of 0.9.0 send none.
+	Live          []string `protobuf:"bytes,6,rep,name=live,proto3" json:"live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2575,6 +2587,13 @@ func (x *FileUse) GetDefinition() uint64 {
 		return x.Definition
 	}
 	return 0
+}
+
+func (x *FileUse) GetLive() []string {
+	if x != nil {
+		return x.Live
+	}
+	return nil
 }
 
 // MirrorActivity tells what the mirrors of a host do with some paths. It is for people, and decides nothing.
@@ -11685,6 +11704,10 @@ type MirrorState struct {
 	LacksLock bool `protobuf:"varint,120,opt,name=lacks_lock,json=lacksLock,proto3" json:"lacks_lock,omitempty"`
 	// Revision 7: it has no waves of its own, and reports "all" only because of its restart lock.
 	LockOnly bool `protobuf:"varint,121,opt,name=lock_only,json=lockOnly,proto3" json:"lock_only,omitempty"`
+	// Revision 9: the part of its last output that other hosts may see although it has no share_output, and the prefix that they need to
+	// read for that. Only the follower of the services file has one.
+	SharedOutput string `protobuf:"bytes,130,opt,name=shared_output,json=sharedOutput,proto3" json:"shared_output,omitempty"`
+	SharedScope  string `protobuf:"bytes,131,opt,name=shared_scope,json=sharedScope,proto3" json:"shared_scope,omitempty"`
 	// Only after the agent has sent host_names: the definition of the mirror, as progress.Definition.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
 	// Likewise: further waves that the change in waiting must keep to.
@@ -11819,6 +11842,20 @@ func (x *MirrorState) GetLockOnly() bool {
 		return x.LockOnly
 	}
 	return false
+}
+
+func (x *MirrorState) GetSharedOutput() string {
+	if x != nil {
+		return x.SharedOutput
+	}
+	return ""
+}
+
+func (x *MirrorState) GetSharedScope() string {
+	if x != nil {
+		return x.SharedScope
+	}
+	return ""
 }
 
 func (x *MirrorState) GetDefinition() uint64 {
@@ -13388,6 +13425,8 @@ type MirrorAnswer struct {
 	Unmanaged bool `protobuf:"varint,14,opt,name=unmanaged,proto3" json:"unmanaged,omitempty"`
 	// Revision 8: the value is not known to have changed the text of the template.
 	SameText bool `protobuf:"varint,15,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
+	// Revision 9: the version in the file of a template that lacks the latest text, as in FileUse.live. Empty: not known.
+	InOldText string `protobuf:"bytes,16,opt,name=in_old_text,json=inOldText,proto3" json:"in_old_text,omitempty"`
 	// The value is not live, and is tried without the stopped change.
 	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -13527,6 +13566,13 @@ func (x *MirrorAnswer) GetSameText() bool {
 		return x.SameText
 	}
 	return false
+}
+
+func (x *MirrorAnswer) GetInOldText() string {
+	if x != nil {
+		return x.InOldText
+	}
+	return ""
 }
 
 func (x *MirrorAnswer) GetAside() bool {
@@ -14294,7 +14340,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\x12)\n" +
 	"\x10unconfirmed_path\x18\x06 \x01(\tR\x0funconfirmedPath\x12%\n" +
 	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\x12\x1c\n" +
-	"\tunreached\x18\x14 \x03(\tR\tunreached\"\x9e\x03\n" +
+	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xc0\x03\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -14311,9 +14357,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\x03R\ttriggered\x12\x18\n" +
 	"\awaiting\x18\v \x01(\tR\awaiting\x128\n" +
 	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
-	"\x04uses\x18\x1e \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\"5\n" +
+	"\x04uses\x18\x1e \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\x12\x17\n" +
+	"\x04live\x18\x1f \x01(\tH\x00R\x04live\x88\x01\x01B\a\n" +
+	"\x05_live\"5\n" +
 	"\bFileUses\x12)\n" +
-	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"\xab\x01\n" +
+	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"\xbf\x01\n" +
 	"\aFileUse\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\rR\x05paths\x12\x14\n" +
 	"\x05tests\x18\x02 \x01(\rR\x05tests\x12\x1a\n" +
@@ -14322,7 +14370,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tsame_text\x18\x05 \x01(\bR\bsameText\x12\x1f\n" +
 	"\n" +
 	"definition\x18\x92\x01 \x01(\x06R\n" +
-	"definition\"\xd1\x02\n" +
+	"definition\x12\x12\n" +
+	"\x04live\x18\x06 \x03(\tR\x04live\"\xd1\x02\n" +
 	"\x0eMirrorActivity\x128\n" +
 	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
 	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
@@ -15128,7 +15177,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xe7\x04\n" +
+	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xb1\x05\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -15148,7 +15197,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"changed_ms\x18\x1f \x01(\x03R\tchangedMs\x12\x1d\n" +
 	"\n" +
 	"lacks_lock\x18x \x01(\bR\tlacksLock\x12\x1b\n" +
-	"\tlock_only\x18y \x01(\bR\blockOnly\x12\x1f\n" +
+	"\tlock_only\x18y \x01(\bR\blockOnly\x12$\n" +
+	"\rshared_output\x18\x82\x01 \x01(\tR\fsharedOutput\x12\"\n" +
+	"\fshared_scope\x18\x83\x01 \x01(\tR\vsharedScope\x12\x1f\n" +
 	"\n" +
 	"definition\x18\x92\x01 \x01(\x06R\n" +
 	"definition\x12-\n" +
@@ -15282,7 +15333,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xe8\x03\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x88\x04\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +
@@ -15300,7 +15351,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"fault_kind\x18\r \x01(\rR\tfaultKind\x12\x1c\n" +
 	"\tunmanaged\x18\x0e \x01(\bR\tunmanaged\x12\x1b\n" +
-	"\tsame_text\x18\x0f \x01(\bR\bsameText\x12\x14\n" +
+	"\tsame_text\x18\x0f \x01(\bR\bsameText\x12\x1e\n" +
+	"\vin_old_text\x18\x10 \x01(\tR\tinOldText\x12\x14\n" +
 	"\x05aside\x18( \x01(\bR\x05aside\"\x10\n" +
 	"\x0eWaitingRequest\"B\n" +
 	"\x0fWaitingResponse\x12/\n" +
@@ -15904,6 +15956,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
+	file_agent_api_v1_syncagent_proto_msgTypes[16].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[30].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[50].OneofWrappers = []any{}

@@ -74,7 +74,7 @@ func onlyBeginsLike(p *apiv1.Peer, word string) bool {
 // ProgressTable are the options of PrintHostProgress.
 type ProgressTable struct {
 	UpTo      apiv1.Stage // a host that has reached it was not followed any further, so what it lacked then is unknown
-	Versions  bool        // add the column VERSION
+	Versions  bool        // add the columns VERSION and LIVE
 	Outputs   bool        // add to the problem of a host what its failed command printed
 	CauseOnce bool        // see CauseOnce; only for a terminal, because scripts may search the row of any host for the cause
 	Width     int         // of the terminal; 0: each host has one line
@@ -85,7 +85,7 @@ type ProgressTable struct {
 func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*apiv1.HostProgress, table ProgressTable) {
 	head, rows := []string{"HOST", "STORED", "MIRRORED", "TRIGGERED", "PROBLEM"}, [][]string{}
 	if table.Versions {
-		head = slices.Insert(head, 1, "VERSION")
+		head = []string{"HOST", "VERSION", "STORED", "MIRRORED", "TRIGGERED", "LIVE", "PROBLEM"}
 	}
 	alarms, problems := env.alarmsOfLacking(ctx, hosts), ProblemsOf(hosts)
 	if table.CauseOnce {
@@ -120,11 +120,20 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 			row[2], row[3] = "no mirror", "-"
 		}
 		if table.Versions {
+			row = slices.Insert(row, 4, liveCell(h))
 			row = slices.Insert(row, 1, OrDash(ShortVersion(h.GetVersion())))
 		}
 		rows = append(rows, row)
 	}
 	FittedTable(w, head, rows, table.Width)
+}
+
+// liveCell returns the version that the files of a host have.
+func liveCell(h *apiv1.HostProgress) string {
+	if h.Live == nil && !h.GetUnmirrored() {
+		return "?"
+	}
+	return OrDash(ShortVersion(h.GetLive()))
 }
 
 // Readers returns the peer IDs of the members that may read a path. The policy must have the rights at that path.
