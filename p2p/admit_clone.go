@@ -81,7 +81,8 @@ func (cg *copyGuard) lookForOriginal(ctx context.Context, expected time.Duration
 		return at
 	case <-time.After(expected):
 	}
-	cg.alarm(alarmcode.Copied, "something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
+	cg.alarm(alarmcode.Because(alarmcode.Copied, alarmcode.CauseMaybeCopy),
+		"something at a former address of this host does not answer, and may be its original: this host waits for up to a minute")
 	defer cg.alarm(alarmcode.Copied, "")
 	return <-found
 }

@@ -67,7 +67,7 @@ type Options struct {
 	Registerer    prometheus.Registerer // nil: no metrics
 	Libp2pMetrics bool                  // also those of libp2p, some 400 series
 	// Alarm is called with what an operator has to look at, and with an empty message when that has ended; nil ignores it. It
-	// must not block.
+	// must not block. The code may have a cause, see alarmcode.CutCause.
 	Alarm func(code, message string)
 	// Progress returns how far this agent is with versions of paths, at least up to the stage want, and nothing about paths that
 	// asker may not read; nil answers no question. It is called often and must not wait.

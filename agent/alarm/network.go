@@ -8,7 +8,10 @@ import (
 // raises about this host.
 func (a *Alarms) SetOfNetwork(code, message string) {
 	const subject = "peers"
+	code, cause := alarmcode.CutCause(code)
 	switch {
+	case cause != "":
+		a.RaiseFor(cause, code, "", message)
 	case code != alarmcode.IdentityReused:
 		a.Set(code, message)
 	case message == "":

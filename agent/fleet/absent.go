@@ -23,7 +23,7 @@ func (o Responder) lost() map[uint64]uint32 {
 
 // noteLastHeard gives each host that is away the latest time at which one of the others has heard it. This host alone would not know: it
 // may have restarted since, or never have been connected to it.
-func noteLastHeard(hosts []*apiv1.Host, asked time.Time) {
+func noteLastHeard(hosts []*apiv1.Host, asked func(*apiv1.Host) time.Time) {
 	for _, h := range hosts {
 		key, err := record.ParsePublicKey(h.GetPeerId())
 		if err != nil || h.GetState() != apiv1.HostState_HOST_STATE_AWAY {
@@ -31,7 +31,7 @@ func noteLastHeard(hosts []*apiv1.Host, asked time.Time) {
 		}
 		for _, witness := range hosts {
 			age, known := witness.GetReport().GetLostS()[keyStart(key)]
-			at := asked.Add(-time.Duration(age) * time.Second)
+			at := asked(witness).Add(-time.Duration(age) * time.Second)
 			if known && at.After(h.GetLastHeard().AsTime()) {
 				h.LastHeard = timestamppb.New(at)
 			}

@@ -21,7 +21,7 @@ func TestLastHeardIsTheLatestOfAllHosts(t *testing.T) {
 		hosts = append(hosts, &apiv1.Host{Report: &apiv1.HostReport{LostS: map[uint64]uint32{keyStart(key(1)): age}}})
 	}
 	now := time.Now()
-	noteLastHeard(hosts, now)
+	noteLastHeard(hosts, func(*apiv1.Host) time.Time { return now })
 	if now.Sub(lost.GetLastHeard().AsTime()) != time.Minute || unknown.GetLastHeard() != nil {
 		t.Errorf("%v, %v", lost, unknown)
 	}

@@ -108,36 +108,67 @@ func (q *Querier) AskHosts(ctx context.Context, timeout time.Duration) []*apiv1.
 
 // AskHostsPatiently is AskHosts with more time for members on slow lines and behind relays.
 func (q *Querier) AskHostsPatiently(ctx context.Context, usual time.Duration) []*apiv1.Host {
-	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, FollowsHandovers: true, Report: q.own.report()}
-	asked := time.Now()
-	own.Report.LostS = q.own.lost()
-	own.State = stateOfHost(own)
-	hosts := []*apiv1.Host{own}
-	p := q.own.Store.Policy()
+	own, asked := q.ownHost(), time.Now()
+	members := q.memberPeers()
+	hosts := make([]*apiv1.Host, 1+len(members))
+	hosts[0] = own
 	var all sync.WaitGroup
-	for _, peer := range q.own.Peers.Peers() {
-		key, err := record.ParsePublicKey(peer.GetPeerId())
-		if err != nil || !p.Member(key) {
-			continue
-		}
-		h := &apiv1.Host{Name: PeerName(peer), PeerId: peer.GetPeerId(), Version: peer.GetVersion(), FollowsHandovers: peer.GetFollowsHandovers()}
-		hosts = append(hosts, h)
-		if p.Stopped(key) && !peer.GetConnected() {
-			h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, "its agent was stopped"
-			h.Stopped = true
-			continue
-		}
-		all.Go(func() {
-			ctx, cancel := q.withPatience(ctx, key, usual)
-			defer cancel()
-			answer, err := q.own.Peers.Report(ctx, key)
-			describe(h, answer, err, peer.GetEqual(), own.Report)
-			if h.Report == nil && !peer.GetConnected() && !errors.Is(err, p2p.ErrSlowRelayed) {
-				h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, peer.GetError()
-			}
-		})
+	for i, m := range members {
+		all.Go(func() { hosts[1+i] = q.askMember(ctx, m, usual, own.GetReport()) })
 	}
 	all.Wait()
+	return q.completed(hosts, func(*apiv1.Host) time.Time { return asked })
+}
+
+func (q *Querier) ownHost() *apiv1.Host {
+	own := &apiv1.Host{Name: q.ownName(), PeerId: q.own.Self.String(), Version: q.version, FollowsHandovers: true, Report: q.own.report()}
+	own.Report.LostS = q.own.lost()
+	own.State = stateOfHost(own)
+	return own
+}
+
+// memberPeer is what the network knows of another member.
+type memberPeer struct {
+	*apiv1.Peer
+	key record.PublicKey
+}
+
+func (q *Querier) memberPeers() (members []memberPeer) {
+	p := q.own.Store.Policy()
+	for _, peer := range q.own.Peers.Peers() {
+		key, err := record.ParsePublicKey(peer.GetPeerId())
+		if err == nil && p.Member(key) {
+			members = append(members, memberPeer{peer, key})
+		}
+	}
+	return members
+}
+
+// host returns the member before it has answered.
+func (m memberPeer) host() *apiv1.Host {
+	return &apiv1.Host{Name: PeerName(m.Peer), PeerId: m.GetPeerId(), Version: m.GetVersion(), FollowsHandovers: m.GetFollowsHandovers()}
+}
+
+// askMember asks one member for its report. Own is that of this agent.
+func (q *Querier) askMember(ctx context.Context, m memberPeer, usual time.Duration, own *apiv1.HostReport) *apiv1.Host {
+	h := m.host()
+	if q.own.Store.Policy().Stopped(m.key) && !m.GetConnected() {
+		h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, "its agent was stopped"
+		h.Stopped = true
+		return h
+	}
+	ctx, cancel := q.withPatience(ctx, m.key, usual)
+	defer cancel()
+	answer, err := q.own.Peers.Report(ctx, m.key)
+	describe(h, answer, err, m.GetEqual(), own)
+	if h.Report == nil && !m.GetConnected() && !errors.Is(err, p2p.ErrSlowRelayed) {
+		h.State, h.Error = apiv1.HostState_HOST_STATE_AWAY, m.GetError()
+	}
+	return h
+}
+
+// completed adds to the answers, of which this agent's is first, what is known only after them, and sorts the others by name.
+func (q *Querier) completed(hosts []*apiv1.Host, asked func(*apiv1.Host) time.Time) []*apiv1.Host {
 	for _, peer := range q.own.Peers.Peers() { // those that answered over others have said their version by now
 		if i := slices.IndexFunc(hosts, func(h *apiv1.Host) bool { return h.PeerId == peer.GetPeerId() }); i > 0 {
 			hosts[i].Version = peer.GetVersion()

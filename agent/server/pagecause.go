@@ -34,6 +34,7 @@ var causeTexts = map[string]string{
 	alarmcode.CauseUnlisted:     "the policy does not list this host as a member",
 	alarmcode.CauseUnreached:    "this host has not received the policy from a member yet",
 	alarmcode.CauseRunsTwice:    "two running hosts use the identity of one member",
+	alarmcode.CauseMaybeCopy:    "this host has moved, and checks that it is no clone before it connects",
 	alarmcode.CauseWrongClock:   "the clocks of this host and other hosts differ by more than five minutes",
 	alarmcode.CauseTimeAhead:    "the agent's clock is ahead of the system clock",
 }

@@ -10,7 +10,6 @@ import (
 	"html/template"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -44,7 +43,7 @@ var pageTemplate = sync.OnceValue(func() *template.Template {
 		"utc":     api.UTC,
 		"stamp":   func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"place":   func(i int) int { return i + 1 },
-		"tail":    endOf,
+		"code":    withCode,
 		"trigger": triggerState,
 		"mirror":  mirrorLevel,
 		"cause":   func(why string) string { return causeTexts[why] },
@@ -78,15 +77,18 @@ type pageData struct {
 	Changes                     []pageChange // newest first
 }
 
+// stateUnknown is the state of a host that has not answered since the page was opened, or since its connection came or went.
+const stateUnknown = "unknown"
+
 // pageHost is another agent, or this one.
 type pageHost struct {
 	Name, ID, State, Level, Behind, RTT, Skew, Version, Addr string
 	Serial                                                   uint64
 	Problems                                                 []string
+	LastHeard                                                time.Time // if it is away; zero: not known
 
-	alarms    []*apiv1.Alarm
-	lastHeard time.Time // if it is away; zero: not known
-	stopped   bool      // it is an invited host that has signed off
+	alarms  []*apiv1.Alarm
+	stopped bool // it is an invited host that has signed off
 }
 
 // pagePrefix is a first segment and how many entries lie below it.
@@ -128,7 +130,7 @@ func newPageData(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageData {
 		if i := slices.IndexFunc(hosts, func(h *apiv1.Host) bool { return h.GetPeerId() == row.ID }); i > 0 {
 			row.describe(hosts[i])
 		}
-		if !p.GetConnected() && row.State != "away" {
+		if !p.GetConnected() && !slices.Contains([]string{"away", "silent", stateUnknown}, row.State) {
 			v.Relayed++
 			if !progress.IsPartialMesh(len(s.GetPeers())) {
 				row.RTT = "relayed"
@@ -200,6 +202,8 @@ func peerRow(p *apiv1.Peer) pageHost {
 func (p *pageHost) describe(h *apiv1.Host) {
 	p.State, p.Level = api.HostStateName(h.GetState()), "warn"
 	switch h.GetState() {
+	case apiv1.HostState_HOST_STATE_UNSPECIFIED:
+		p.State = stateUnknown
 	case apiv1.HostState_HOST_STATE_OK:
 		p.Level = "ok"
 	case apiv1.HostState_HOST_STATE_ALARM:
@@ -209,7 +213,7 @@ func (p *pageHost) describe(h *apiv1.Host) {
 	p.Version = cmp.Or(p.Version, h.GetVersion())
 	p.Serial = cmp.Or(p.Serial, h.GetReport().GetPolicySerial())
 	p.stopped = h.GetStopped()
-	p.lastHeard = timeOf(h.GetLastHeard())
+	p.LastHeard = timeOf(h.GetLastHeard())
 	if alarms := h.GetReport().GetAlarms(); len(alarms) > 0 {
 		p.setAlarms(alarms)
 	}
@@ -243,13 +247,4 @@ func triggerState(t *apiv1.Trigger) string {
 		return "pending"
 	}
 	return "idle"
-}
-
-// endOf keeps the end of what a command printed.
-func endOf(output string) string {
-	const most = 2000
-	if len(output) <= most {
-		return output
-	}
-	return "[...] " + strings.ToValidUTF8(output[len(output)-most:], "?")
 }

@@ -11,6 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/fleet"
+	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -20,6 +23,7 @@ const (
 
 // pageProblem is a row at the top of the page: one problem, and all hosts that have it.
 type pageProblem struct {
+	Key          string // stays the same while the row does
 	Kind, Level  string // Kind is the code of an alarm, or the state of a host
 	Text         string
 	Detail, Hint string     // shown when the row is open
@@ -29,12 +33,12 @@ type pageProblem struct {
 
 // pageCase is a problem of one host.
 type pageCase struct {
-	Host, Text string
-	Detail     string
-	Subject    string    // in place of a text that the viewer may not see. It is known of this host only, and must not part a row
-	Since      time.Time // zero: not known
+	Host, Text   string
+	Detail, Hint string
+	Mirrors      []string  // that have the problem, as far as the viewer may know. They must not part a row
+	Since        time.Time // zero: not known
 
-	kind, level, hint string
+	kind, level string
 }
 
 // Away reports whether Since is when the host was last heard.
@@ -51,9 +55,10 @@ func (p pageProblem) Oldest() pageCase { return p.Hosts[len(p.Hosts)-1] }
 
 // stateProblems are the states of a host that are a problem without an alarm.
 var stateProblems = map[string]struct{ text, hint string }{
-	"away":   {"unreachable, even through other hosts", "check that its agent runs, then run syncagent doctor there"},
-	"silent": {"connected, but did not answer in time", "if this lasts, check its load and its network link"},
-	"behind": {"lacks changes, or is still starting", "if this lasts, run syncagent doctor there"},
+	"away":       {"unreachable, even through other hosts", "check that its agent runs, then run syncagent doctor there"},
+	"silent":     {"connected, but did not answer in time", "if this lasts, check its load and its network link"},
+	stateUnknown: {"it is being asked, and has not answered yet", "if this lasts, check its load and its network link"},
+	"behind":     {"lacks changes, or is still starting", "if this lasts, run syncagent doctor there"},
 }
 
 // hiddenMessage comes before the advice for an alarm whose message the viewer may not see, because that advice may refer to it.
@@ -62,11 +67,15 @@ const hiddenMessage = "for the message, run syncagent hosts -l, or syncagent sta
 // cases returns the problems of a host.
 func (p *pageHost) cases() (all []pageCase) {
 	for _, a := range p.alarms {
-		c := pageCase{Host: p.Name, Since: timeOf(a.GetSince()), kind: a.GetCode(), level: "bad", hint: a.GetHint()}
+		c := pageCase{Host: p.Name, Since: timeOf(a.GetSince()), kind: a.GetCode(), level: "bad", Hint: a.GetHint()}
 		c.Text, c.Detail = alarmText(a)
+		name := mirrorName(a)
 		if a.GetMessage() == "" {
-			c.Subject = a.GetSubject()
-			c.hint = strings.TrimSuffix(hiddenMessage+"; then: "+c.hint, "; then: ")
+			name = a.GetSubject() // the text lacks it
+			c.Hint = strings.TrimSuffix(hiddenMessage+"; then: "+c.Hint, "; then: ")
+		}
+		if name != "" {
+			c.Mirrors = []string{name}
 		}
 		all = append(all, c)
 	}
@@ -75,9 +84,29 @@ func (p *pageHost) cases() (all []pageCase) {
 			about.text = "its agent was stopped"
 			about.hint = "that is usual for invited hosts that come and go; --wait all skips them"
 		}
-		all = append(all, pageCase{Host: p.Name, Text: about.text, Since: p.lastHeard, kind: p.State, level: "warn", hint: about.hint})
+		all = append(all, pageCase{Host: p.Name, Text: about.text, Since: p.LastHeard, kind: p.State, level: "warn", Hint: about.hint})
 	}
 	return all
+}
+
+// mirrorName returns the name of the mirror that an alarm is about. It is empty for other alarms, and for a mirror that is called by
+// its prefix or directory.
+func mirrorName(a *apiv1.Alarm) string {
+	if !alarmcode.IsOfMirror(a.GetCode()) || strings.Contains(a.GetSubject(), "/") {
+		return ""
+	}
+	return a.GetSubject()
+}
+
+// publicHosts is publicStatus for the answers of hosts. It keeps the names of mirrors, as their own hosts' pages do.
+func publicHosts(hosts []*apiv1.Host) []*apiv1.Host {
+	public := fleet.SeenBy(hosts, func(string) bool { return false })
+	for i, h := range public {
+		for j, a := range h.GetReport().GetAlarms() {
+			a.Subject = mirrorName(hosts[i].GetReport().GetAlarms()[j])
+		}
+	}
+	return public
 }
 
 func timeOf(t *timestamppb.Timestamp) time.Time {
@@ -94,11 +123,11 @@ func problemsOf(hosts []pageHost) (rows []pageProblem) {
 		all = append(all, h.cases()...)
 	}
 	for _, ofKind := range groupCases(all, func(c pageCase) string { return c.kind }) {
-		variants := groupCases(ofKind, func(c pageCase) string { return c.Text + "\n" + c.Detail + "\n" + c.hint })
+		variants := groupCases(ofKind, func(c pageCase) string { return c.Text + "\n" + c.Detail + "\n" + c.Hint })
 		if len(variants) > maxVariants {
 			row := newProblem(ofKind)
 			row.Text = fmt.Sprintf("%d different messages, such as: %s", len(variants), row.Text)
-			row.Detail = "" // each variant has its own
+			row.Key, row.Detail = row.Kind, "" // each variant has its own detail
 			row.Variants = ofKind
 			rows = append(rows, row)
 			continue
@@ -134,11 +163,19 @@ func groupCases(all []pageCase, key func(pageCase) string) (groups [][]pageCase)
 
 // newProblem makes a row of cases, among which those of one host stand together.
 func newProblem(cases []pageCase) pageProblem {
-	hosts := slices.CompactFunc(slices.Clone(cases), func(a, b pageCase) bool { return a.Host == b.Host })
+	var hosts []pageCase
+	for _, c := range cases {
+		if last := len(hosts) - 1; last >= 0 && hosts[last].Host == c.Host {
+			hosts[last].Mirrors = slices.Concat(hosts[last].Mirrors, c.Mirrors)
+		} else {
+			hosts = append(hosts, c)
+		}
+	}
 	minute := func(c pageCase) time.Time { return c.Since.Truncate(time.Minute) } // so that hosts with one cause keep their order
 	slices.SortStableFunc(hosts, func(a, b pageCase) int { return minute(b).Compare(minute(a)) })
 	first := hosts[0]
-	return pageProblem{Kind: first.kind, Level: first.level, Text: first.Text, Detail: first.Detail, Hint: first.hint, Hosts: hosts}
+	key := strings.Join([]string{first.kind, first.Text, first.Detail}, " ")
+	return pageProblem{Key: key, Kind: first.kind, Level: first.level, Text: first.Text, Detail: first.Detail, Hint: first.Hint, Hosts: hosts}
 }
 
 // countProblems puts the numbers of hosts with a problem into the badge, after what judge has found about this host.
@@ -153,7 +190,7 @@ func (v *pageData) countProblems() {
 		level = "bad"
 		counts = append(counts, "alarm on "+api.Counted(n, "host"))
 	}
-	for _, state := range []string{"away", "silent", "behind"} {
+	for _, state := range []string{"away", "silent", stateUnknown, "behind"} {
 		affected += count[state]
 		if count[state] > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", count[state], state))

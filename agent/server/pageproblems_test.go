@@ -40,6 +40,7 @@ func TestPageCountsAndGroupsProblems(t *testing.T) {
 		"ok ok away away":         "2 away/warn; away 2 3",
 		"ok ok away-stopped away": "2 away/warn; away 2; away 3",
 		"ok silent behind":        "1 silent, 1 behind/warn; behind 2; silent 1",
+		"ok ok unspecified":       "1 unknown/warn; unknown 2",
 		"ok x:a":                  "alarm on 1 host/bad; x 1",
 		"x:a x:a away":            "alarm on 2 hosts, 1 away/bad; away 2; x 0 1",
 		"ok behind x:a x:b x:b":   "alarm on 3 hosts, 1 behind/bad; x 3 4; x 2; behind 1",
@@ -68,9 +69,9 @@ func TestPageShowsACommandThatKeepsFailing(t *testing.T) {
 		Mirrors:  []*apiv1.Mirror{{Name: "/web", Prefix: "/web", State: "ok"}, {Name: "certs", State: "ok"}},
 		Triggers: []*apiv1.Trigger{{Path: "/web", Pending: true, LastExit: new(int32(1)), LastOutput: "OUTPUT"}},
 	}
-	for full, page := range map[bool]string{true: shownPage(t, s, true), false: shownPage(t, publicStatus(s), false)} {
+	for _, page := range []string{shownPage(t, s, true), shownPage(t, publicStatus(s), false)} {
 		above, _, _ := strings.Cut(page, `id="changes"`)
-		if strings.Count(above, ">command failing<") != 1 || !strings.Contains(above, `"bad">failing<`) || strings.Contains(above, "OUTPUT") != full {
+		if strings.Count(above, ">command failing<") != 1 || !strings.Contains(above, `"bad">failing<`) || strings.Contains(above, "OUTPUT") {
 			t.Error(page)
 		}
 	}
@@ -114,5 +115,25 @@ func TestPageNamesRelaysOnlyWhereAllMembersAreDialled(t *testing.T) {
 		if !strings.Contains(string(page), want) || strings.Contains(string(page), "relayed") != (peers == 64) {
 			t.Errorf("%d peers: %.600s", peers, page)
 		}
+	}
+}
+
+func TestPlainPageNamesEveryFailingMirrorOfAnotherHost(t *testing.T) {
+	var alarms []*apiv1.Alarm
+	for _, subject := range []string{"/SECRET", "haproxy", "nginx"} {
+		alarms = append(alarms, &apiv1.Alarm{Code: alarmcode.MirrorIncomplete, Subject: subject, Message: "SECRET", Prefix: "/SECRET"})
+	}
+	alarms = append(alarms, &apiv1.Alarm{Code: alarmcode.Corrupt, Subject: "SECRET", Prefix: "/"})
+	hosts := []*apiv1.Host{{}, {PeerId: "1", Report: &apiv1.HostReport{Alarms: alarms}}}
+	s := &apiv1.StatusResponse{Peers: []*apiv1.Peer{{PeerId: "1"}}}
+	page, err := newPageData(s, publicHosts(hosts)).render("page")
+	if err != nil || !strings.Contains(string(page), "(haproxy, nginx)") || strings.Contains(string(page), "SECRET") {
+		t.Error(string(page), err)
+	}
+}
+
+func TestPageCountsOnlyHostsThatAnswerAsReached(t *testing.T) {
+	if v := pageOf("ok ok ok unspecified silent away"); v.Relayed != 1 {
+		t.Errorf("%d hosts are reached through relays", v.Relayed)
 	}
 }

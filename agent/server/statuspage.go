@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
@@ -27,8 +26,14 @@ import (
 
 const (
 	pageInterval = time.Second // between two looks at what changed
-	pageViewers  = 16          // live ones; more see the page and reload it
-	hostsEvery   = 5 * time.Second
+	// pageStreams is how many viewers get a stream. The others get one update, and ask again. A browser opens six connections to a host
+	// at most, so more streams would keep its next tab from loading.
+	pageStreams = 4
+
+	// How long a host without a recent answer is waited for, before it is shown as unknown. A page that loads has the time that
+	// `syncagent hosts` needs to find a host away.
+	loadPatience   = fleet.DefaultTimeout + time.Second/2
+	updatePatience = time.Second / 2
 )
 
 // PageOptions are what the status page needs besides the status.
@@ -43,14 +48,14 @@ type statusPage struct {
 	PageOptions
 	service *service
 	stop    context.Context //nolint:containedctx // ends all streams when the agent stops; it is no request's context
-	viewers limit
-	hosts   recent[[]*apiv1.Host]
+	streams limit
+	hosts   *fleet.Board
 	counted recent[counted]
 }
 
 func newStatusPage(stop context.Context, s *service, o PageOptions) *statusPage {
-	p := &statusPage{PageOptions: o, service: s, stop: stop}
-	p.viewers.set(pageViewers)
+	p := &statusPage{PageOptions: o, service: s, stop: stop, hosts: s.NewBoard()}
+	p.streams.set(pageStreams)
 	return p
 }
 
@@ -71,8 +76,8 @@ func (r *recent[T]) get(age time.Duration, find func() T) T {
 	return r.last
 }
 
-// handler answers with the page. Callers that may control the agent, or have the token, see names of paths there. What commands
-// printed is for callers that may also read /.
+// handler answers with the page. Callers that may control the agent, or have the token, see names of paths there. Nobody sees what
+// can quote a value, such as the output of a command: people share this screen.
 func (p *statusPage) handler() http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil && !localHost(r.Host) { // by TLS the client knows whom it asks
@@ -92,7 +97,6 @@ func (p *statusPage) handler() http.HandlerFunc {
 			requireToken(w, "the password is the token of api.token_file")
 			return
 		}
-		sees := visibility{names: full, quotes: full && c.CheckReadAll(p.service.Store.Policy(), "") == nil}
 		h := w.Header()
 		h.Set("Content-Security-Policy", pagePolicy())
 		h.Set("X-Content-Type-Options", "nosniff")
@@ -100,10 +104,10 @@ func (p *statusPage) handler() http.HandlerFunc {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-store")
 		if r.URL.Path == "/events" {
-			p.events(w, r, sees)
+			p.events(w, r, full, func() bool { return !full || c.Control || p.knows(r) })
 			return
 		}
-		html, err := p.data(sees).render("page")
+		html, err := p.data(full, loadPatience).render("page")
 		if err != nil {
 			http.Error(w, "the page cannot be shown", http.StatusInternalServerError)
 			return
@@ -139,13 +143,13 @@ func localHost(host string) bool {
 	return err == nil || host == "localhost" || host == "agent" // the last is what curl examples name
 }
 
-// events streams the sections that changed, as server-sent events.
-func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibility) {
-	if !p.viewers.enter() {
-		http.Error(w, "too many viewers", http.StatusServiceUnavailable)
-		return
+// events streams the sections that changed, as server-sent events. It ends when allowed is false, as after a change of the token. A
+// caller whose rights change loses its connection anyway.
+func (p *statusPage) events(w http.ResponseWriter, r *http.Request, names bool, allowed func() bool) {
+	streams := p.streams.enter()
+	if streams {
+		defer p.streams.leave()
 	}
-	defer p.viewers.leave()
 	line := &eventLine{w: w, events: true}
 	var clock sync.WaitGroup
 	defer clock.Wait()
@@ -156,8 +160,8 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 	defer ticker.Stop()
 	sent := map[string][]byte{}
 	for {
-		changed, err := p.changed(sent, sees)
-		if err != nil {
+		changed, err := p.changed(sent, names)
+		if err != nil || !allowed() {
 			return
 		}
 		if len(changed) > 0 {
@@ -165,6 +169,10 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 			if line.write(fmt.Appendf(nil, "data: %s\n\n", data)) != nil {
 				return
 			}
+		}
+		if !streams {
+			_ = line.write(timeEvent("end")) // the viewer may have left
+			return
 		}
 		select {
 		case <-r.Context().Done():
@@ -179,15 +187,20 @@ func (p *statusPage) events(w http.ResponseWriter, r *http.Request, sees visibil
 // sendTime shows the page that its agent lives, also while that waits for hosts on slow lines.
 func sendTime(ctx context.Context, line *eventLine) {
 	for pause.For(ctx, pageInterval) {
-		if line.write(fmt.Appendf(nil, "event: now\ndata:%d\n\n", time.Now().Unix())) != nil {
+		if line.write(timeEvent("now")) != nil {
 			return
 		}
 	}
 }
 
+// timeEvent returns an event that has the agent's time.
+func timeEvent(name string) []byte {
+	return fmt.Appendf(nil, "event: %s\ndata:%d\n\n", name, time.Now().Unix())
+}
+
 // changed renders what differs from what was sent, and notes it there.
-func (p *statusPage) changed(sent map[string][]byte, sees visibility) (map[string]string, error) {
-	v, out := p.data(sees), map[string]string{}
+func (p *statusPage) changed(sent map[string][]byte, names bool) (map[string]string, error) {
+	v, out := p.data(names, updatePatience), map[string]string{}
 	for _, name := range pageSections {
 		html, err := v.render(name)
 		if err != nil {
@@ -200,25 +213,20 @@ func (p *statusPage) changed(sent map[string][]byte, sees visibility) (map[strin
 	return out, nil
 }
 
-// visibility is what a viewer may see: names of paths, and what can quote values.
-type visibility struct{ names, quotes bool }
-
-// data returns the content of the page for a viewer.
-func (p *statusPage) data(sees visibility) *pageData {
-	// The page waits for answers as long as `syncagent hosts` does: both have to show the same.
-	hosts := p.hosts.get(hostsEvery, func() []*apiv1.Host { return p.service.AskHostsPatiently(p.stop, fleet.DefaultTimeout) })
+// data returns the content of the page for a viewer, who may see names of paths or not.
+func (p *statusPage) data(names bool, patience time.Duration) *pageData {
+	hosts := p.hosts.Hosts(p.stop, patience)
 	status := p.service.status()
-	switch {
-	case !sees.names:
-		status, hosts = publicStatus(status), fleet.SeenBy(hosts, func(string) bool { return false })
-	case !sees.quotes:
+	if names {
 		status = api.WithoutQuotes(status)
+	} else {
+		status, hosts = publicStatus(status), publicHosts(hosts)
 	}
 	v, counted := newPageData(status, hosts), p.counted.get(countEvery, p.count)
-	v.Names, v.Token, v.Socket = sees.names, p.Token() != "", p.Socket
+	v.Names, v.Token, v.Socket = names, p.Token() != "", p.Socket
 	v.Now, v.Started, v.Memory = time.Now(), api.UTC(p.service.started), api.ByteCount(memoryInUse())
-	v.Changes, v.Used = p.changes(sees.names), api.ByteCount(cmp.Or(counted.bytes, status.GetDiskUsed()))
-	if sees.names {
+	v.Changes, v.Used = p.changes(names), api.ByteCount(cmp.Or(counted.bytes, status.GetDiskUsed()))
+	if names {
 		v.Prefixes = counted.prefixes
 	}
 	return v
@@ -286,16 +294,19 @@ func (p *statusPage) count() counted {
 	}
 	defer snap.Close()
 	rest := int64(0)
+	rows := map[string]int{} // by prefix: /a-b sorts between /a and /a/x
 	_ = snap.List("/", false, func(i crdtstore.Item) error {
 		first, _, _ := strings.Cut(i.Path[1:], "/")
 		first = "/" + first
-		switch n := len(c.prefixes); {
+		row, known := rows[first]
+		switch {
 		case record.Reserved(i.Path):
-		case n > 0 && c.prefixes[n-1].Prefix == first:
-			c.prefixes[n-1].Count++
-		case n == maxPrefixes:
+		case known:
+			c.prefixes[row].Count++
+		case len(rows) == maxPrefixes:
 			rest++
 		default:
+			rows[first] = len(c.prefixes)
 			c.prefixes = append(c.prefixes, pagePrefix{Prefix: first, Count: 1})
 		}
 		return nil

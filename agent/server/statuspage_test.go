@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -52,7 +54,7 @@ func TestPageView(t *testing.T) {
 	}
 	text := shownPage(t, s, true)
 	for _, want := range []string{
-		"SECRET is damaged", "<code>/srv/SECRET</code>", "SECRET<pre>SECRET</pre>", `<b class="bad">failing</b></td><td class="n" data-l="Files"`, `<b class="ok">ok`,
+		"SECRET is damaged", "<code>/srv/SECRET</code>", "<span>SECRET</span>", `<b class="bad">failing</b></td><td class="n" data-l="Files"`, `<b class="ok">ok`,
 		`<b class="warn">paused`, `<b class="bad">failing</b></td><td class="n" data-l="Runs"`, `data-l="Last exit">1<`,
 	} {
 		if !strings.Contains(text, want) {
@@ -152,7 +154,7 @@ func TestStatusPageTellsNoSecrets(t *testing.T) {
 	}
 }
 
-// TestStatusPageEvents holds that a viewer gets all sections, then those that change, and that viewers are limited.
+// TestStatusPageEvents holds that a viewer gets all sections, then those that change, and that streams are limited.
 func TestStatusPageEvents(t *testing.T) {
 	s := startServer(t)
 	base := s.plainServer(t)
@@ -186,11 +188,64 @@ func TestStatusPageEvents(t *testing.T) {
 	if second := next(lines); second["entries"] != "" || !strings.Contains(second["alarms"], "paused") || !strings.Contains(second["head"], "alarm on 1 host") {
 		t.Errorf("%v", second)
 	}
-	for range pageViewers - 1 {
+	for range pageStreams - 1 {
 		next(open())
 	}
-	if response, _ := httpGet(t, base+"/events", "localhost"); response.StatusCode != http.StatusServiceUnavailable {
-		t.Errorf("one viewer too many: %s", response.Status)
+	if _, once := httpGet(t, base+"/events", "localhost"); !strings.Contains(once, "12D3x") || !strings.Contains(once, "event: end\n") {
+		t.Errorf("a viewer without a stream gets %q", once)
+	}
+}
+
+func TestStatusPageEndsAStreamWhoseTokenWasReplaced(t *testing.T) {
+	s := startServer(t)
+	var token atomic.Value
+	token.Store("old")
+	s.page.Token = func() string { return token.Load().(string) }
+	response, err := http.Get(strings.Replace(s.plainServer(t), "http://", "http://x:old@", 1) + "/events")
+	if err != nil || response.StatusCode != http.StatusOK {
+		t.Fatal(response, err)
+	}
+	defer response.Body.Close() //nolint:errcheck // read only
+	token.Store("new")
+	if _, err := s.client.KV.Put(t.Context(), put("/later", "1")); err != nil {
+		t.Fatal(err)
+	}
+	lines := bufio.NewScanner(response.Body)
+	for lines.Scan() {
+		if strings.Contains(lines.Text(), "/later") {
+			t.Fatal("the stream names a later path")
+		}
+	}
+}
+
+// quotingMirrors has a value wherever a command or a template can quote one.
+type quotingMirrors struct{ fake.NoMirrors }
+
+func (quotingMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) {
+	return []*apiv1.Mirror{
+		{Name: "nginx", Dir: "/etc/nginx", State: "incomplete", LastOutput: "QUOTE"},
+		{Name: "text", Mode: api.ModeTemplate, State: "incomplete", LastError: "QUOTE", PublicError: "it cannot be rendered"},
+	}, []*apiv1.Trigger{{Path: "/p", Command: "QUOTE", LastOutput: "QUOTE"}}
+}
+
+func TestStatusPageQuotesNoValueEvenToRoot(t *testing.T) {
+	s := startServerWith(t, func(o *Options) { o.Mirrors = quotingMirrors{} })
+	s.service.Alarms.Raise(alarmcode.MirrorIncomplete, "text", "QUOTE")
+	_, page := s.do(t, http.MethodGet, "/", "")
+	if strings.Contains(page, "QUOTE") || !strings.Contains(page, "/etc/nginx") || !strings.Contains(page, "it cannot be rendered") {
+		t.Error(page)
+	}
+}
+
+func TestStatusPageListsEachPrefixOnce(t *testing.T) {
+	s := startServer(t)
+	for _, path := range []string{"/a", "/a-b/x", "/a.c", "/a/x"} {
+		if _, err := s.client.KV.Put(t.Context(), put(path, "1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := s.page.count().prefixes, []pagePrefix{{"/a", 2}, {"/a-b", 1}, {"/a.c", 1}}; !slices.Equal(got, want) {
+		t.Error(got)
 	}
 }
 
@@ -224,7 +279,7 @@ func TestPageSaysWhyAChangeIsHeld(t *testing.T) {
 		Alarms:  []*apiv1.Alarm{{Code: "mirror-held", Subject: "web", Message: "SECRET"}, {Code: "mirror-held", Subject: "/SECRET"}},
 		Mirrors: []*apiv1.Mirror{{Name: "web", State: "held", Cause: alarmcode.CauseStopped, LastError: "SECRET"}, {Name: "/SECRET", Prefix: "/SECRET"}},
 	}), false)
-	if strings.Contains(text, "SECRET") || !strings.Contains(text, "(web)") || !strings.Contains(text, "another host has stopped the change") {
+	if strings.Contains(text, "SECRET") || !strings.Contains(text, "(web, mirrors[1])") || !strings.Contains(text, "another host has stopped the change") {
 		t.Error(text)
 	}
 }

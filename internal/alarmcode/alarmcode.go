@@ -93,6 +93,15 @@ func CauseOf(hint string) string {
 	return ""
 }
 
+// Because returns a code with its cause, for parts whose callback takes only a code and a message.
+func Because(code, cause string) string { return code + " " + cause }
+
+// CutCause is the inverse of Because. The cause of a plain code is empty.
+func CutCause(text string) (code, cause string) {
+	code, cause, _ = strings.Cut(text, " ")
+	return code, cause
+}
+
 // OfMirrorState returns the code that a mirror in a bad state raises.
 func OfMirrorState(state string) string { return "mirror-" + state }
 

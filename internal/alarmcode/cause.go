@@ -54,6 +54,7 @@ const (
 	CauseRetired    = "retired"     // it has retired that key
 	CauseUnlisted   = "unlisted"    // it does not name this host
 	CauseRunsTwice  = "runs-twice"  // it sees two agents with the identity of one member
+	CauseMaybeCopy  = "maybe-copy"  // it has moved, and still waits for an answer from its former address
 	CauseUnreached  = "unreached"   // it has no policy, and needs a member for that, not an admin
 	CauseWrongClock = "wrong-clock" // the clock of this host, or of its peers, is wrong
 	CauseTimeAhead  = "time-ahead"  // the clock is right, but agent time is ahead of it

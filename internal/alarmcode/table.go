@@ -271,6 +271,9 @@ var (
 		Means: "this host stays disconnected, because it appears to be a clone of a running host with the same identity",
 		Hint: "if this host replaces the other one, stop the agent there and run syncagent peers resume here; otherwise give it a new " +
 			"identity, or a test copy its own network: see /usr/share/doc/syncagent/docs/recovery.md",
+		ByCause: map[string]string{
+			CauseMaybeCopy: "wait for a minute: this host connects unless an agent with its identity answers",
+		},
 	})
 	IdentityReused = define(Kind{
 		Code: "identity-reused", Urgency: maybeStolen, Ends: AtRestart, Spreads: true,
@@ -357,7 +360,8 @@ var (
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
 			CauseRefused: "write a better value, or repair the command: syncagent status on that host shows what it printed; " +
-				"if a check refused it, run the check there by hand, since a local file may be the cause",
+				"if a check refused it, run the check there by hand, since a local file may be the cause; " +
+				"only if a refused change is right: syncagent mirror confirm NAME",
 			CauseDrifted: "make the file and its value equal again, or fix what the message names: the mirror only reports the " +
 				"difference",
 			CauseUnwritable: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way); " +

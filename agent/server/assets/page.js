@@ -1,12 +1,11 @@
 "use strict";
-// The page is complete without this. It replaces the sections that change, filters the hosts, and shows when the agent is gone.
+// The page is complete without this. It updates the sections that change, filters the hosts, and shows when the agent is gone.
 (() => {
   const patience = 5000; // the agent sends its time every second
   const retryAfter = 2000;
   const one = (selector) => document.querySelector(selector);
   const all = (selector, within = document) => [...within.querySelectorAll(selector)];
   const filter = one("#filter");
-  const chosen = new Map(); // whether a row is open, by its key
   let now = Number(document.body.dataset.now); // by the clock of the agent, in seconds
   let events, timer;
 
@@ -29,7 +28,7 @@
     document.title = one("h1").firstChild.textContent.trim() + ": " + one(".state").textContent;
   }
 
-  // A host stays if each word is in its name or its problem.
+  // A host stays if each word is in its name, its problem or the name of a mirror that has the problem.
   function applyFilter() {
     const words = filter.value.toLowerCase().split(/\s+/).filter(Boolean);
     const matches = (...parts) => words.every((word) => parts.some((part) => part.textContent.toLowerCase().includes(word)));
@@ -42,19 +41,62 @@
       const named = variants.filter((variant) => !variant.hidden).map((variant) => variant.firstChild.textContent);
       for (const host of hosts) {
         const name = host.firstChild;
-        host.hidden = variants.length > 0 ? !named.includes(name.textContent) : !matches(kind, name, ...all(".text, .detail", issue));
+        host.hidden = variants.length > 0 ? !named.includes(name.textContent) : !matches(kind, name, ...all(".named", host), ...all(".text, .detail", issue));
       }
       issue.hidden = hosts.every((host) => host.hidden);
     }
     const rows = all(".hosts tbody tr");
     for (const row of rows) row.hidden = !matches(...all("td:not(.n)", row));
-    one("#unmatched").hidden = rows.some((row) => !row.hidden) || all(".issue").some((issue) => !issue.hidden);
+    const mirrors = all(".mirrors tbody tr");
+    for (const row of mirrors) row.hidden = !matches({ textContent: one(".mirrors").dataset.host }, ...all("td:not(.n)", row));
+    one("#unmatched").hidden = [...rows, ...mirrors, ...all(".issue")].some((row) => !row.hidden);
   }
 
-  // Rows that the viewer has opened or closed stay so.
-  function replace(section, html) {
-    section.innerHTML = html;
-    for (const row of all("details", section)) row.open = chosen.get(row.dataset.key) ?? row.open;
+  // Gives an element the content of another one. It keeps the nodes that both have, and with them the reader's place: scroll
+  // positions, the focus, selected text, and which rows are open.
+  function patch(element, fresh) {
+    const keyOf = (node) => `${node.nodeName} ${node.dataset?.key}`;
+    const unused = new Map();
+    for (const node of element.childNodes) {
+      if (!unused.has(keyOf(node))) unused.set(keyOf(node), []);
+      unused.get(keyOf(node)).push(node);
+    }
+    const wanted = [...fresh.childNodes].map((node) => {
+      const old = unused.get(keyOf(node))?.shift();
+      if (!old) return node;
+      if (old.nodeType === Node.ELEMENT_NODE) {
+        copyAttributes(old, node);
+        patch(old, node);
+      } else if (old.data !== node.data) {
+        old.data = node.data;
+      }
+      return old;
+    });
+    for (const node of [...unused.values()].flat()) node.remove();
+    wanted.forEach((node, i) => {
+      if (element.childNodes[i] !== node) element.insertBefore(node, element.childNodes[i] ?? null);
+    });
+  }
+
+  // The reader owns "open", and the filter "hidden".
+  function copyAttributes(element, fresh) {
+    for (const name of new Set([...element.getAttributeNames(), ...fresh.getAttributeNames()])) {
+      const value = fresh.getAttribute(name);
+      if (name === "open" || name === "hidden" || element.getAttribute(name) === value) continue;
+      if (value === null) element.removeAttribute(name);
+      else element.setAttribute(name, value);
+    }
+  }
+
+  function update(sections) {
+    const focused = document.activeElement;
+    for (const [id, html] of Object.entries(sections)) {
+      const fresh = document.createElement("template");
+      fresh.innerHTML = html;
+      const section = document.getElementById(id);
+      if (section) patch(section, fresh.content);
+    }
+    if (document.activeElement !== focused) focused?.focus({ preventScroll: true }); // its row has moved
   }
 
   // A connection through a tunnel, or to an agent that hangs, ends without an error.
@@ -63,10 +105,14 @@
     timer = setTimeout(lose, patience);
   }
 
-  function lose() {
+  function connectLater() {
     events.close();
     clearTimeout(timer);
     timer = setTimeout(connect, retryAfter);
+  }
+
+  function lose() {
+    connectLater();
     const since = new Date(now * 1000).toISOString().slice(0, 19).replace("T", " ");
     document.body.classList.add("lost");
     one(".state").className = "state bad";
@@ -81,10 +127,7 @@
     events = new EventSource(location.origin + "/events");
     events.onerror = lose;
     events.onmessage = (e) => {
-      for (const [id, html] of Object.entries(JSON.parse(e.data))) {
-        const section = document.getElementById(id);
-        if (section) replace(section, html);
-      }
+      update(JSON.parse(e.data));
       document.body.classList.remove("lost");
       one("#live").textContent = "live";
       showTitle();
@@ -96,13 +139,15 @@
       showAges();
       expectSign();
     });
+    // The agent has few streams. Other viewers get one update, and ask again.
+    events.addEventListener("end", (e) => {
+      now = Number(e.data);
+      showAges();
+      connectLater();
+    });
     expectSign();
   }
 
-  one("#alarms").onclick = (e) => {
-    const row = e.target.closest("summary")?.parentElement;
-    if (row) chosen.set(row.dataset.key, !row.open);
-  };
   filter.hidden = false;
   filter.oninput = () => {
     one("#all").open = true;

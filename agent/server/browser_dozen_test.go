@@ -1,0 +1,125 @@
+//go:build browser
+
+package server
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/fake"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
+	"syncagent/p2p"
+)
+
+// dozen is the first eleven hosts of a bigNetwork. Both mirrors of web02 fail, and web01 can be stopped.
+type dozen struct {
+	*bigNetwork
+	stopped atomic.Bool
+}
+
+func (n *dozen) Peers() []*apiv1.Peer {
+	peers := n.bigNetwork.Peers()[:11]
+	peers[0].Connected = !n.stopped.Load()
+	return peers
+}
+
+func (n *dozen) Report(_ context.Context, peer record.PublicKey) ([]byte, error) {
+	r := &apiv1.HostReport{Ready: true, Revision: 1}
+	switch i := slices.Index(n.keys, peer); {
+	case i == 0 && n.stopped.Load():
+		return nil, p2p.ErrNotConnected
+	case i == 1:
+		for _, name := range []string{"haproxy", "nginx"} {
+			code := alarmcode.MirrorIncomplete
+			r.Alarms = append(r.Alarms, &apiv1.Alarm{Code: code, Subject: name, Message: "the check refused it", Prefix: "/" + name, Hint: alarmcode.Hint(code, alarmcode.CauseRefused)})
+		}
+	}
+	return proto.Marshal(r)
+}
+
+// longMirrors has a name and a path without a place to wrap.
+type longMirrors struct{ fake.NoMirrors }
+
+var longPath = "/config/" + strings.Repeat("x", 200)
+
+func (longMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) {
+	return []*apiv1.Mirror{
+		{Name: "postfix", Prefix: "/mail", Dir: "/etc/postfix", State: "ok"},
+		{Name: strings.Repeat("n", 53), Prefix: longPath, Dir: longPath, State: "incomplete", LastError: "first " + longPath, Notes: []string{longPath}},
+	}, []*apiv1.Trigger{{Path: longPath}}
+}
+
+func lookAtADozenHosts(browser context.Context, t *testing.T, folder string) {
+	n := &dozen{bigNetwork: newBigNetwork()}
+	s := startServerWith(t, func(o *Options) {
+		o.Name, o.Peers, o.Mirrors, o.Store.(*fake.Store).InForce = "hub1", n, longMirrors{}, n.policy(t)
+	})
+	s.page.Token = func() string { return "sesame" }
+	s.fake.Clock = record.NewHLC(time.Now())
+	change := func(path string) {
+		t.Helper()
+		if _, err := s.client.KV.Put(t.Context(), put(path, "1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range 40 {
+		change(fmt.Sprint("/a/", i))
+	}
+	change(longPath)
+	change("/" + strings.Repeat("y", 200))
+	base := s.plainServer(t)
+	open := func(tab context.Context, url string) {
+		t.Helper()
+		if err := chromedp.Do(tab, chromedp.Navigate(url)); err != nil {
+			t.Fatal(err)
+		}
+		awaitScript(tab, t, `live.textContent == "live"`)
+	}
+	pictures := func(view string) {
+		t.Helper()
+		for _, width := range []int{390, 700, 1280} {
+			takePicture(browser, t, filepath.Join(folder, fmt.Sprintf("dozen-%s-%d.png", view, width)), width, "light")
+			awaitScript(browser, t, `[...document.querySelectorAll("section, .scroll, #all")].every((e) => e.scrollWidth <= e.clientWidth)`)
+		}
+	}
+
+	open(browser, base)
+	awaitScript(browser, t, `all.open = true; alarms.innerText.includes("web02 (haproxy, nginx)")`)
+	pictures("plain")
+	for word, want := range map[string]string{"haproxy": "web02,web02", "postfix": "postfix"} {
+		const shown = `[...document.querySelectorAll(".host b, :is(.hosts, .mirrors) td:first-child")].filter((e) => e.checkVisibility()).map((e) => e.textContent).join()`
+		awaitScript(browser, t, fmt.Sprintf(`filter.value = %q; filter.dispatchEvent(new Event("input")); unmatched.hidden && %s == %q`, word, shown, want))
+	}
+
+	open(browser, strings.Replace(base, "http://", "http://x:sesame@", 1)+"/?names")
+	awaitScript(browser, t, `all.open = true`)
+	pictures("names")
+	awaitScript(browser, t, `window.focused = alarms.querySelector("summary"); focused.focus(); changes.scrollIntoView();
+		changes.querySelector(".scroll").scrollTop = 200; window.row = changes.querySelectorAll("tr")[12]; true`)
+	const place = `(row.getBoundingClientRect().top - row.closest(".scroll").getBoundingClientRect().top)`
+	awaitScript(browser, t, `(window.before = `+place+`) > 0`)
+	change("/a/new")
+	n.stopped.Store(true)
+	awaitScript(browser, t, `changes.innerText.includes("/a/new") && document.title.includes("1 away")`)
+	awaitScript(browser, t, `document.activeElement == focused && row.isConnected && Math.abs(`+place+` - before) < 2`)
+
+	for range 7 { // a browser has six connections to a host
+		tab, closeTab := chromedp.NewContext(browser)
+		t.Cleanup(closeTab)
+		open(tab, base)
+		browser = tab
+	}
+	n.stopped.Store(false)
+	awaitScript(browser, t, `document.title == "hub1: alarm on 1 host"`)
+}
