@@ -24,6 +24,9 @@ const Self = selfpath.Word
 // stateFlag gives a service the state of its destination. No definition can set it.
 const stateFlag = "state-dir"
 
+// shareFlag is the flag of the setting share_output.
+const shareFlag = "share-output"
+
 // Definition is one service of a group.
 type Definition struct {
 	unit.Service

@@ -119,7 +119,9 @@ func startFollower(ctx context.Context, env *Env, client *client.Client, setup m
 		OnChange: slices.Concat(step, []string{"--make"}), Rollback: true,
 		Timeout: config.Duration(3 * maxStart), Waves: followerWaves, Hold: config.Duration(Hold),
 	}
-	setup.StateDir, setup.Service, setup.Amend = filepath.Join(StateDir, "journal"), api.FollowerName, amend
+	output := &lastOutput{}
+	setup.StateDir, setup.Service = filepath.Join(StateDir, "journal"), api.FollowerName
+	setup.Amend = func(s *mirror.Status) { amend(s, output) }
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
 	if err != nil {
 		return nil, err
@@ -146,7 +148,7 @@ func (f *follower) stop(why error) {
 }
 
 // amend adds the report to the status of the mirror, which knows only the exit codes of its commands.
-func amend(s *mirror.Status) {
+func amend(s *mirror.Status, output *lastOutput) {
 	r, err := readState[report](reportFile)
 	s.Omitted = r.NotRun
 	if err != nil {
@@ -155,6 +157,7 @@ func amend(s *mirror.Status) {
 	if s.State == mirror.StateIncomplete && r.Refusal != "" {
 		s.LastError = r.Refusal
 	}
+	output.amend(s, r.Refusal)
 	if s.Cause == alarmcode.CauseRefused || s.Cause == alarmcode.CauseStopped {
 		s.Cause = alarmcode.CauseServices
 	}

@@ -86,6 +86,7 @@ func (h *host) isNew() bool {
 func (h *host) refuse(err error) error {
 	if err != nil && !isWait(err) {
 		h.Refusal = brief(err)
+		_ = writeState(outputFile, sharedOf(err)) // without it, the output stays on this host
 	}
 	return err
 }

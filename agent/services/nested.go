@@ -85,7 +85,7 @@ func checkNested(all []Definition, isFile func(*Definition) bool) error {
 		if outer := findBy(all, d.liesIn); outer != nil && !isFile(d) {
 			err := fmt.Errorf("%s of %s and %s of %s have the same name or files: only a single file may lie in a mirrored directory, "+
 				"and %s is not one value on this host", outer, outer.group, d, d.group, d.From)
-			return culpritError{err, d}
+			return culpritError{error: err, culprit: d}
 		}
 	}
 	return nil

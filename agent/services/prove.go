@@ -45,7 +45,7 @@ func prove(ctx context.Context, all []Definition, excused func(*Definition) bool
 		for i := range all {
 			t, err := readTrial(stateOf(all[i].To))
 			if err != nil {
-				return culpritError{hidden(fmt.Sprintf("the verdict on %s cannot be read", &all[i]), err), &all[i]}
+				return culpritError{error: hidden(fmt.Sprintf("the verdict on %s cannot be read", &all[i]), err), culprit: &all[i]}
 			}
 			refused := t.Verdict.Result == progress.ResultRefused
 			if refused && all[i].Kind == unit.Render && excused(&all[i]) {
@@ -58,7 +58,7 @@ func prove(ctx context.Context, all []Definition, excused func(*Definition) bool
 				refusedSince[i] = time.Now()
 			}
 			if refused && (t.Final || time.Since(refusedSince[i]) >= Grace) {
-				return culpritError{&failure{fmt.Sprintf("%s: %s", &all[i], t.Verdict.Why), t.Detail}, &all[i]}
+				return culpritError{&failure{fmt.Sprintf("%s: %s", &all[i], t.Verdict.Why), t.Detail}, &all[i], t.Detail}
 			}
 			if t.Verdict.Result != progress.ResultPassed {
 				open = &all[i]
@@ -68,7 +68,7 @@ func prove(ctx context.Context, all []Definition, excused func(*Definition) bool
 			return nil
 		}
 		if !pause.For(ctx, poll) {
-			return culpritError{&failure{brief: fmt.Sprintf("%s has reached no verdict: `journalctl -u %s` there says why", open, open.Unit())}, open}
+			return culpritError{error: &failure{brief: fmt.Sprintf("%s has reached no verdict: `journalctl -u %s` there says why", open, open.Unit())}, culprit: open}
 		}
 	}
 }

@@ -2,10 +2,13 @@ package services
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -57,6 +60,23 @@ func TestWaitSaysWhatKeepsTheHostFromItsNetwork(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWaitOutlastsTheCheckForAnOriginal(t *testing.T) {
+	newHost(t, "")
+	var asked atomic.Int32
+	status := func(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
+		a := &apiv1.Alarm{Code: alarmcode.Copied, Message: "it waits", Hint: alarmcode.Hint(alarmcode.Copied, alarmcode.CauseMaybeCopy)}
+		if asked.Add(1) > 4 {
+			a = &apiv1.Alarm{Code: alarmcode.Copied, Message: "it is a copy"}
+		}
+		return connect.NewResponse(&apiv1.StatusResponse{Alarms: []*apiv1.Alarm{a}}), nil
+	}
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.AgentStatusProcedure, connect.NewUnaryHandler(apiv1connect.AgentStatusProcedure, status))
+	env := envAt(t, testkit.Serve(t, mux))
+	env.Timeout = time.Minute
+	wantText(t, fmt.Sprint(AwaitServices(t.Context(), env)), "it is a copy")
 }
 
 func TestEnableWithoutConfigurationSaysHowToGetOne(t *testing.T) {

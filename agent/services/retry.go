@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"syncagent/agent/config"
+	"syncagent/agent/systemd"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 )
 
 // A new host repeats a failed trial about once a minute. Each trial runs the commands of all its services, and its undo runs them again.
 // So a retry begins with the services that have failed, and starts the others that have commands only when those pass. A service may need
-// the files of another one, so a rare retry starts all of them together.
+// the files of another one, so a *full* retry starts all of them together. That happens when software was installed, when a service fails
+// in a new way, when an operator waits for it, and otherwise rarely.
 
 // The time between full retries grows from minFullRetry to maxFullRetry.
 const (
@@ -24,12 +26,17 @@ const (
 	maxFullRetry = 24 * time.Hour
 )
 
+// maxFailures limits the full retries that a service causes whose failure is different each time.
+const maxFailures = 8
+
 // setback is what the failed trials of one file have shown. The zero value is none.
 type setback struct {
-	Serial   uint64        `json:"serial"`    // of that file
-	Culprits []string      `json:"culprits"`  // units that have failed, the latest first
-	FullAt   int64         `json:"full_at"`   // when the last full trial ended, in Unix milliseconds
-	FullWait time.Duration `json:"full_wait"` // from then until the next one
+	Serial   uint64        `json:"serial"`             // of that file
+	Culprits []string      `json:"culprits"`           // units that have failed, the latest first
+	FullAt   int64         `json:"full_at"`            // when the last full trial ended, in Unix milliseconds
+	FullWait time.Duration `json:"full_wait"`          // from then until the next one
+	Software string        `json:"software,omitempty"` // see installedSoftware; when the last full trial began
+	Failures []string      `json:"failures,omitempty"` // the brief of each different failure, at most maxFailures
 	// Timeouts has the doubled timeout of each unit whose trial has outlasted its last one. A mirror doubles that itself, but each trial
 	// starts a new process.
 	Timeouts map[string]time.Duration `json:"timeouts,omitempty"`
@@ -40,6 +47,7 @@ type setback struct {
 type culpritError struct {
 	error
 	culprit *Definition
+	output  string // of its command that has failed; may be empty
 }
 
 func (e culpritError) Unwrap() error { return e.error }
@@ -75,6 +83,19 @@ func (s *setback) note(culprit *Definition, full bool, began, now time.Time) {
 	}
 }
 
+// noteFailure takes in how a trial has failed, before note does. If a service that was retried first fails in a new way, its old problem
+// may be solved, and it may now need the others.
+func (s *setback) noteFailure(failed culpritError, full bool) {
+	why := brief(failed)
+	if slices.Contains(s.Failures, why) || len(s.Failures) == maxFailures {
+		return
+	}
+	s.Failures = append(s.Failures, why)
+	if !full && slices.Contains(s.Culprits, failed.culprit.Unit()) {
+		s.FullAt = 0
+	}
+}
+
 // withTimeouts returns the definitions as they are tried. The end of the trial gives the units their own settings.
 func (s *setback) withTimeouts(all []Definition) []Definition {
 	all = slices.Clone(all)
@@ -98,6 +119,9 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 		defer stop()
 	}
 	added = h.Setback.withTimeouts(added)
+	if software := installedSoftware(added); software != h.Setback.Software {
+		h.Setback.Software, h.Setback.FullAt = software, 0
+	}
 	suspects := h.Setback.suspects(added, time.Now())
 	stages := append(slices.Collect(slices.Chunk(suspects, 1)), added)
 	idle := added
@@ -115,6 +139,7 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 			})
 		}
 		if failed, ok := errors.AsType[culpritError](err); ok && ctx.Err() == nil {
+			h.Setback.noteFailure(failed, len(suspects) == 0)
 			h.Setback.note(failed.culprit, len(suspects) == 0, began, time.Now())
 			failed.nameDenial(ctx, h.env)
 		}
@@ -124,6 +149,27 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 	}
 	h.Setback = setback{}
 	return nil
+}
+
+// RetryNow has a new host whose trial has failed try all its services again at once. It does nothing on other hosts.
+func RetryNow(ctx context.Context) error {
+	lock, err := lockState(ctx)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // nothing is written to it
+	h := &host{trust: &trust{}}
+	h.memory, err = readState[memory](memoryFile)
+	if err != nil || !h.isNew() || len(h.Setback.Culprits) == 0 {
+		return err
+	}
+	h.Setback.FullAt = 0
+	if err := writeState(memoryFile, h.memory); err != nil {
+		return err
+	}
+	// A mirror that starts does not wait for its next retry. The lock keeps the restart from interrupting a trial.
+	_, err = systemd.Ctl(ctx, "try-restart", followerUnit)
+	return err
 }
 
 // untilNewerFile returns a context that ends when an admin publishes a file after this serial. That may be the repair, which must not

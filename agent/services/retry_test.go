@@ -43,6 +43,63 @@ func TestRetryLeavesOtherApplicationsAlone(t *testing.T) {
 	h.wantUnits("a b c")
 }
 
+func TestNewsBringAFullRetry(t *testing.T) {
+	h := newHost(t, "")
+	programs := t.TempDir()
+	t.Setenv("PATH", os.Getenv("PATH")+":"+programs)
+	named, why := t.TempDir()+"/client", "its probe fails"
+	file := signed(1, "a, on_change: ':'", "b, on_change: '"+named+" --ping'")
+	readTrial = func(state mirror.StateDir) (t mirror.SettingsTrial, _ error) {
+		t.Verdict.Result = progress.ResultPassed
+		if state == stateOf("/srv/b") {
+			t.Verdict = progress.Verdict{Result: progress.ResultRefused, Why: why}
+		}
+		return t, nil
+	}
+	try := func(started ...string) {
+		t.Helper()
+		for _, want := range started {
+			wantText(t, fmt.Sprint(h.take(file)), why)
+			h.wantStarted(want)
+		}
+	}
+	try("a b", "b", "b")
+	for _, program := range []string{named, programs + "/psql"} {
+		must(t, os.WriteFile(program, nil, 0o755))
+		try("a b", "b")
+	}
+	why = "its command fails"
+	try("b", "a b", "b")
+	why = "its probe fails"
+	try("b", "b")
+}
+
+func TestOnlyTheOutputOfAServiceWithShareOutputIsShared(t *testing.T) {
+	h := newHost(t, "")
+	output := &lastOutput{}
+	for serial, c := range []struct{ fails, want string }{{"a", "output of a/a"}, {"b", ""}} {
+		readTrial = func(state mirror.StateDir) (t mirror.SettingsTrial, _ error) {
+			t.Verdict.Result = progress.ResultPassed
+			if state == stateOf("/srv/"+c.fails) {
+				t.Verdict.Result, t.Detail = progress.ResultRefused, "output of "+c.fails
+			}
+			return t, nil
+		}
+		file := signed(uint64(serial+1), "a, check: ':', waves: [1, all], share_output: true", "b, check: ':', waves: [1, all]")
+		wantText(t, fmt.Sprint(h.take(file)), "output of "+c.fails)
+		for range 2 {
+			var s mirror.Status
+			amend(&s, output)
+			if got := s.SharedOutput + s.SharedScope; got != c.want {
+				t.Errorf("%s fails, and other hosts get %q", c.fails, got)
+			}
+		}
+		if _, err := os.Stat(StateDir + "/" + outputFile); err == nil {
+			t.Error("the output stays on the disk")
+		}
+	}
+}
+
 func TestFullRetriesAreRare(t *testing.T) {
 	var s setback
 	var fullAt []time.Duration

@@ -29,6 +29,7 @@ func publishedDir() string { return filepath.Join(StateDir, "published") }
 const (
 	memoryFile   = "memory.json"
 	reportFile   = "report.json"
+	outputFile   = "output.json"
 	followedFile = "followed.json"
 )
 
@@ -88,7 +89,7 @@ type followed struct {
 }
 
 // readState reads a file of StateDir. A missing one gives the zero value.
-func readState[T memory | report | followed](name string) (state T, err error) {
+func readState[T memory | report | followed | sharedOutput](name string) (state T, err error) {
 	text, err := readProtected(filepath.Join(StateDir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return state, nil
@@ -103,7 +104,7 @@ func readState[T memory | report | followed](name string) (state T, err error) {
 }
 
 // writeState writes a file of StateDir, unless it has this content already.
-func writeState[T memory | report | followed](name string, state T) error {
+func writeState[T memory | report | followed | sharedOutput](name string, state T) error {
 	if old, err := readState[T](name); err == nil && reflect.DeepEqual(old, state) {
 		return nil
 	}

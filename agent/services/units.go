@@ -89,7 +89,7 @@ func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
 func (h *host) startUnits(ctx context.Context, all []Definition) error {
 	for i := range all {
 		if err := h.startUnit(ctx, &all[i]); err != nil {
-			return culpritError{err, &all[i]}
+			return culpritError{error: err, culprit: &all[i]}
 		}
 	}
 	reloadIfOutdated(ctx, all)

@@ -27,6 +27,9 @@ func (env *Env) EnableServices(ctx context.Context, wait bool) error {
 		services.AwaitFollower(ctx, s)
 		return nil
 	}
+	if err := services.RetryNow(ctx); err != nil {
+		return err
+	}
 	bar := env.NewProgress("waiting for the services", "")
 	defer bar.End()
 	s.Log = besideProgress{env, bar}
