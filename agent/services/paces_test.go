@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/agent/services/unit"
 	"syncagent/sync/wave"
 )
 
 func TestFileKeepsToTheWavesOfTheServicesThatItChanges(t *testing.T) {
 	service := func(to string, flags map[string]string) Definition {
-		return Definition{From: "/app", To: to, Flags: flags}
+		return Definition{Service: unit.Service{From: "/app", To: to}, Flags: flags}
 	}
 	untouched := service("/a", map[string]string{"waves": `["1","+5"]`})
 	slow := service("/b", map[string]string{"waves": `["1","+1"]`, "hold": "1m"})
