@@ -267,3 +267,14 @@ func (d *document) addMember(group, alias string) {
 	stop := end.at + len(end.text)
 	d.lines[i] = d.lines[i][:stop] + " " + alias + d.lines[i][stop:]
 }
+
+// WithoutTests returns the unsigned text without its test lines.
+func WithoutTests(text []byte) []byte {
+	d := newDocument(text)
+	for i := range d.lines {
+		if d.statement(i, "test") != nil {
+			d.lines[i] = ""
+		}
+	}
+	return d.bytes()
+}

@@ -1,36 +1,36 @@
-# Shows on a pull request what it would change in nginx's sites, and deploys the directory sites after the merge.
-# Save it as .github/workflows/syncagent.yml. docs/remote.md explains the variables and secrets.
+# Shows on a pull request what it would change in the fleet, applies deploy.yaml after the merge, and looks for drift every night.
+# Save it as .github/workflows/syncagent.yml. docs/git.md explains the variables and secrets.
 name: syncagent
 
 on:
   pull_request:
-    paths: [sites/**]
   push:
     branches: [main]
-    paths: [sites/**]
+  schedule:
+    - cron: "17 3 * * *"
 
 permissions:
   contents: read
 
-# One import at a time, so that a slow job cannot overwrite a later one.
-concurrency: syncagent-${{ github.ref }}
+# One apply at a time, so that a slow job cannot overwrite a later one.
+concurrency: syncagent-${{ github.event_name }}-${{ github.ref }}
 
 defaults:
   run:
     shell: bash # with pipefail
 
 jobs:
-  sites:
+  fleet:
     runs-on: ubuntu-latest
     # Forks get no secrets.
-    if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
+    if: github.event_name != 'pull_request' || github.event.pull_request.head.repo.full_name == github.repository
     environment: ${{ github.event_name == 'push' && 'production' || 'preview' }}
     env:
       SYNCAGENT_SERVER: ${{ vars.SERVER }}
     steps:
       - uses: actions/checkout@v4
         with:
-          # The tip of the branch. Otherwise a job that is run again imports its old commit, and undoes later merges.
+          # The tip of the branch. Otherwise a job that is run again applies its old commit, and undoes later merges.
           ref: ${{ github.ref }}
 
       - name: Install
@@ -46,20 +46,23 @@ jobs:
           echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
           printenv CA >"$RUNNER_TEMP/ca.crt"
 
-      - name: Diff
-        if: github.event_name == 'pull_request'
+      - name: Plan
+        if: github.event_name != 'push'
         env:
           KEY: ${{ secrets.KEY }}
         run: |
-          syncagent import sites /config/nginx/sites-enabled --delete --diff \
-            --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) >"$RUNNER_TEMP/diff"
+          code=0
+          syncagent plan deploy.yaml --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) >"$RUNNER_TEMP/plan" 2>&1 || code=$?
           # Indented lines are a block of code, whatever the values hold.
-          sed 's/^/    /' "$RUNNER_TEMP/diff" >>"$GITHUB_STEP_SUMMARY"
+          sed 's/^/    /' "$RUNNER_TEMP/plan" >>"$GITHUB_STEP_SUMMARY"
+          # 10 means that something differs, which only a pull request is meant to do.
+          [[ $code = 10 && $GITHUB_EVENT_NAME = pull_request ]] || exit "$code"
 
-      - name: Import
+      - name: Apply
         if: github.event_name == 'push'
         env:
           KEY: ${{ secrets.KEY }}
+          ADMIN_KEY: ${{ secrets.ADMIN_KEY }}
         run: |
-          syncagent import sites /config/nginx/sites-enabled --delete --wait all --for triggered \
-            --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY)
+          syncagent apply deploy.yaml --keep \
+            --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) --admin-key <(printenv ADMIN_KEY)

@@ -68,6 +68,7 @@ func TestPrintedLinks(t *testing.T) {
 		"docs/certificates.md": {"acme-hook", "/certs/web"},
 		"docs/containers.md":   {"# Check a change in a container\n", "docker kill", "podman restart", "fsGroup"},
 		"docs/fleet.md":        {"# Deliver files\n", "network_token", "#renew-the-invitation)", "#retire-or-revoke-the-invitation)"},
+		"docs/git.md": {"github-actions.yml"},
 		"docs/install.md":      {"configs/Dockerfile", "syncagent-token"},
 		"docs/joining.md":      {"# Renew the invitation\n", "# Retire or revoke the invitation\n"},
 		"docs/mirror-files.md": {"swap: directory"},

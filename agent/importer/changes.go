@@ -110,7 +110,7 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 	i.warnOfCopies(ctx)
 	i.printModes()
 	i.warnOfRefusal()
-	if i.report == (importReport{}) {
+	if i.report == (Report{}) {
 		return Changes{}, api.Errorf("usage", "%s has no files", from).
 			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", shell.Quote(prefix))
 	}

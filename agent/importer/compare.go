@@ -48,6 +48,9 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 	for _, path := range paths {
 		have[path] = shown{}
 	}
+	if i.blind {
+		return have, nil
+	}
 	for _, op := range i.Writer.Collected() {
 		if _, again := have[op.GetPut().GetPath()]; again {
 			if err := i.Writer.Flush(ctx); err != nil {

@@ -68,9 +68,12 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 		return api.Errorf("held", "the input has no values, so --delete deletes none of the %d paths", len(gone)).
 			WithHint("to delete them, use `syncagent rm -r PREFIX`")
 	}
-	if i.empty && len(gone) > 0 && !i.Yes && !i.DryRun {
-		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
+	if i.empty && len(gone) > 0 && !i.Yes {
+		i.held = api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
 			WithHint("to delete them, add -y")
+	}
+	if i.held != nil && !i.DryRun {
+		return i.held
 	}
 	if err := i.checkGone(ctx, gone); err != nil {
 		return err

@@ -100,6 +100,9 @@ func (i *Importer) checkGone(ctx context.Context, gone []string) error {
 		}
 		return e
 	case s.isMistake():
+		if !i.Yes {
+			i.held = i.shiftError(*s, gone)
+		}
 		i.User.Warn("%s", i.shiftError(*s, gone).Message)
 	case s != nil:
 		i.User.Warn("--delete removes %d paths, most of them below %s, which repeats the names of %s", len(gone), record.Join(i.prefix, s.dir), i.prefix)

@@ -42,7 +42,7 @@ type Importer struct {
 	own      *batch.Own
 	stream   bool // the input is no directory
 	collects bool // the changes are for a rollout, which can leave nothing out
-	report   importReport
+	report   Report
 	modes    modeWarnings
 	refused  refusals
 
@@ -67,12 +67,14 @@ type Importer struct {
 	intent       intent          // only with --wait
 	unwritten    unwritten       // only with --diff
 	plannedLarge map[string]bool // the large files that a dry run would write, for the sake of hard links
+	held         error           // of a dry run: why the real one would delete nothing
+	blind        bool            // the prefix is taken to be empty
 	uncounted    error           // the last reason why has could not tell
 	sheltered    bool            // a value came from a private place, so those that --diff shows as deleted may have, too
 }
 
-// importReport counts what an import did.
-type importReport struct {
+// Report counts what an import did.
+type Report struct {
 	Written   int `json:"written"`
 	Unchanged int `json:"unchanged"`
 	Deleted   int `json:"deleted"`
@@ -126,7 +128,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	defer end()
 	defer i.dropPending()
 	var err error
-	if i.Delete {
+	if i.Delete && !i.blind {
 		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, whole, gaps) }
 		err = i.below(ctx, judge, func(path string) { i.census.stored[hashOf(path)] = false })
 	}
@@ -276,11 +278,15 @@ func (i *Importer) Finish(err error) error {
 	if r.Skipped == 0 {
 		return nil
 	}
+	return api.Errorf("partly", "left out %s", api.Counted(r.Skipped, "file")).WithHint("%s", i.whyLeftOut())
+}
+
+func (i *Importer) whyLeftOut() string {
 	hint := "the reasons are listed above"
 	if i.links > 0 && !i.stream {
 		hint += "\nto import what the links lead to, add --follow-links"
 	}
-	return api.Errorf("partly", "left out %s", api.Counted(r.Skipped, "file")).WithHint("%s", hint)
+	return hint
 }
 
 // remarked counts the files that were left out for one reason.

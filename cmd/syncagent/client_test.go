@@ -65,7 +65,7 @@ func writeSteps(t *testing.T, dir string) {
 	if err := yaml.Unmarshal(text, &pipeline); err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range pipeline.Jobs["sites"].Steps {
+	for _, step := range pipeline.Jobs["fleet"].Steps {
 		if step.Run == "" {
 			continue
 		}

@@ -36,6 +36,7 @@ var commandRatios = []ratio{
 	{"history", "`history PREFIX/ -n 1`", "`ls`", 1.5},
 	{"acl diff", "`acl diff` of a policy that takes no right away", "`ls`", 1.5},
 	{"export", "`export` as tar", "GNU tar", 3},
+	{"plan", "`plan` of a policy, a services file and 10,000 values, all unchanged", "`import --dry-run`", 4.0 / 3},
 	{"tab", "Tab in a full store", "an empty store", 1.2},
 	{"depth", "`ls --depth 1` in a full store", "an empty store", 1.2},
 	{"depth, Go", "the same list by the Go client", "an empty store", 1.2},
@@ -118,6 +119,12 @@ func commandCosts(dir string, _ sizes, r results) error {
 	h.Must("export", "/m/flat", files)
 	tar := leastCPU(h, func() { check(exec.Command("tar", "-cf", filepath.Join(dir, "gnu.tar"), "-C", files, ".").Run()) })
 	r["export"] = command("export", "/m/flat", filepath.Join(dir, "our.tar")) / tar
+
+	file("services.yaml", `"@hosts": {mirrors: [{prefix: /m/flat, dir: /srv/flat}]}`)
+	h.Must("services", "apply", filepath.Join(dir, "services.yaml"))
+	file("policy", h.Must("acl", "show"))
+	deploy := file("deploy.yaml", "policy: policy\nservices: services.yaml\ndirectories: [{dir: files, prefix: /m/flat}]")
+	r["plan"] = command("plan", deploy) / command("import", files, "/m/flat", "--delete", "--dry-run")
 	return nil
 }
 

@@ -47,12 +47,11 @@ func TestPolicy(t *testing.T) {
 			begins: "syncagent acl admit \"$(syncagent id new deploy", on: "web1",
 			then: "web1: ! syncagent put /config/release v2 --key deploy.key\nweb1: syncagent put /config/next v2 --key deploy-new.key",
 		},
-		example{begins: "syncagent acl show | grep", on: "web1"},
-		example{
-			begins: "syncagent acl diff", on: "web1", before: "web1: sed -i '/^keep /d' policy.txt",
-			then: "web3: syncagent get /config/release | grep v1\nweb3: syncagent get /certs/early | grep kept",
-		},
 	)
+	// A file from git need not have the keep lines.
+	r.run("web1", `syncagent acl show | grep -Ev '^(serial|signature|# parent|# history|keep) ' >policy.txt
+		syncagent acl diff policy.txt; syncagent acl apply policy.txt --keep`)
+	r.eachSoon("web3: syncagent get /config/release | grep v1\nweb3: syncagent get /certs/early | grep kept")
 	r.read("docs/policy-rules.md",
 		example{
 			begins: "web1$ syncagent acl show",

@@ -11,7 +11,7 @@ import (
 func Apply(env *cli.Env) *cobra.Command {
 	var o policyedit.ApplyOptions
 	cmd := &cobra.Command{
-		Use:   "apply FILE",
+		Use:   "apply FILE|-",
 		Short: "Sign a policy file and put it in force",
 		Long: `Check a policy file, sign it with the admin key, and put it in force on all hosts.
 
@@ -26,5 +26,6 @@ has not seen, the command changes nothing and exits with 6. An unchanged text is
 	}
 	o.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "undo changes that were made since the file was saved")
+	cmd.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "run all checks and print what would change, but change nothing")
 	return cmd
 }

@@ -31,7 +31,7 @@ still needs, and suggests entries of local_rules with which clients keep their c
 }
 
 func runImportReplds(_ context.Context, env *cli.Env, args []string) error {
-	list, err := cli.ReadLines("access list", args[0], signing.MaxPolicyFile, regexp.MustCompile(`\s/`))
+	list, err := env.ReadLines("access list", args[0], signing.MaxPolicyFile, regexp.MustCompile(`\s/`))
 	if err != nil {
 		return err
 	}

@@ -41,6 +41,14 @@ func NewEnv(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) *Env
 	return &Env{Stdin: &Input{ctx, stdin}, Stdout: newOutput(stdout), Stderr: printable.Writer{To: stderr}, RawStderr: stderr}
 }
 
+// Aside returns an environment with the same agent that prints no results, and sends its messages elsewhere.
+func (env *Env) Aside(messages io.Writer) *Env {
+	env.Agent() // so that both share the client
+	aside := *env
+	aside.Stdout, aside.Stderr = newOutput(io.Discard), messages
+	return &aside
+}
+
 // IfInterrupted sets what the error of an interruption says from now on: what continues without the command, and a hint for the next step.
 func (env *Env) IfInterrupted(what, hint string) {
 	env.interrupted = api.Errorf("interrupted", "interrupted: %s", what).WithHint("%s", hint)

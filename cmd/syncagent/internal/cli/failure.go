@@ -23,9 +23,10 @@ const (
 	ExitDenied       = 4
 	ExitUnreachable  = 5
 	ExitPrecondition = 6
-	ExitReplicas     = 7 // stored, but not yet by as many agents as requested
-	ExitPartly       = 8 // some of many failed
-	ExitNotArrived   = 9 // the result depends on a value that has not arrived on this host
+	ExitReplicas     = 7  // stored, but not yet by as many agents as requested
+	ExitPartly       = 8  // some of many failed
+	ExitNotArrived   = 9  // the result depends on a value that has not arrived on this host
+	ExitDiffers      = 10 // of plan: applying the file would change something
 	ExitInterrupted  = 130
 )
 
@@ -45,6 +46,7 @@ var exitCodes = map[api.Code]int{
 	api.CodeReplicas:     ExitReplicas,
 	"partly":             ExitPartly,
 	api.CodeNotArrived:   ExitNotArrived,
+	"differs":            ExitDiffers,
 	"interrupted":        ExitInterrupted,
 	api.CodeBadPath:      ExitUsage,
 	api.CodeBadRequest:   ExitUsage,

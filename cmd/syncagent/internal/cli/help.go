@@ -21,7 +21,8 @@ the environment overrides the config file. SYNCAGENT_ADMIN_KEY is the default of
 
 Exit codes: 0 success, 1 error, 2 invalid usage, path, value, config or policy, 3 not found,
 4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet on as many hosts
-as requested, 8 partial failure, 9 a value has not arrived on this host, 130 interrupted.`
+as requested, 8 partial failure, 9 a value has not arrived on this host, 10 plan has found
+differences, 130 interrupted.`
 
 const (
 	manualKey = "manual" // among the annotations of a command

@@ -91,8 +91,14 @@ func ReadFile(what, name string, limit int) ([]byte, error) {
 
 // ReadLines is ReadFile for a list, and refuses a file in which no line matches like. Errors in a list quote its words, and the wrong
 // file may hold a key or passwords.
-func ReadLines(what, name string, limit int, like *regexp.Regexp) ([]byte, error) {
-	text, err := ReadFile(what, name, limit)
+// The name - is standard input.
+func (env *Env) ReadLines(what, name string, limit int, like *regexp.Regexp) (text []byte, err error) {
+	if name == "-" {
+		name = "standard input"
+		text, err = readLimited(env.Stdin, name, limit)
+	} else {
+		text, err = ReadFile(what, name, limit)
+	}
 	if err == nil && !like.Match(text) {
 		return nil, Usagef("%s is no %s: no line of it looks like one", name, what)
 	}

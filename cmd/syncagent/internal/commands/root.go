@@ -7,6 +7,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/datacmd"
+	"syncagent/cmd/syncagent/internal/deploycmd"
 	"syncagent/cmd/syncagent/internal/erasecmd"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/mirrorcmd"
@@ -67,6 +68,8 @@ func Add(env *cli.Env, root *cobra.Command) {
 			mirrorcmd.ServicesRemove(env),
 		),
 		aclCommand(env),
+		deploycmd.Plan(env),
+		deploycmd.Apply(env),
 	)
 	section(root, "look", "Monitor and troubleshoot:",
 		statuscmd.Status(env),

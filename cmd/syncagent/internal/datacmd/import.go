@@ -93,9 +93,11 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 }
 
 func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions) error {
-	if err := cmp.Or(o.preview.Check(env), o.parseMode()); err != nil {
+	mode, err := writer.ParseMode("--mode", o.mode)
+	if err := cmp.Or(o.preview.Check(env), err); err != nil {
 		return err
 	}
+	o.Mode = mode
 	if !o.Delete {
 		env.Ignored("only --delete needs to know that the input is complete", "trust-pipe")
 	}
@@ -141,11 +143,8 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if copied != nil {
 		return err
 	}
-	if late := w.AwaitHosts(ctx); late != nil {
+	if late := w.AwaitImport(ctx, i); late != nil {
 		return late
-	}
-	if mixed := i.Verify(ctx); mixed != nil {
-		return mixed
 	}
 	if err == nil {
 		w.NoteResult()
@@ -176,26 +175,6 @@ func openImport(env *cli.Env, name string, o *importOptions) (in importer.Input,
 		return importer.Directory(files, o.DryRun), nil
 	}
 	return openStream(env, name, o)
-}
-
-// parseMode sets Mode from --mode.
-func (o *importOptions) parseMode() error {
-	if o.mode == "" {
-		return nil
-	}
-	if o.mode == "default" {
-		o.Mode = new(uint32(0))
-		return nil
-	}
-	if err := api.CheckDecimalMode(o.mode); err != nil {
-		return cli.Usagef("--mode %v", err)
-	}
-	bits, err := api.ParseMode(o.mode)
-	if err != nil || bits == 0 {
-		return cli.Usagef("--mode: want permission bits in octal such as 0600, at most 0777, or default")
-	}
-	o.Mode = new(uint32(bits))
-	return nil
 }
 
 // privateMode returns the convert.Value.FromPrivate for the values of an input that is no directory.

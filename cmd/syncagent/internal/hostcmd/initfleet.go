@@ -73,7 +73,7 @@ func initFleet(env *cli.Env, o initOptions) error {
 	if err != nil {
 		return cli.Usagef("--admin: %v", err)
 	}
-	plan, err := o.fleet.plan(time.Now())
+	plan, err := o.fleet.plan(env, time.Now())
 	if err != nil {
 		return err
 	}
@@ -115,13 +115,13 @@ func fleetExists(env *cli.Env, file string) error {
 }
 
 // plan checks the options, and makes the text of the policy.
-func (o *fleetOptions) plan(now time.Time) (p fleetPlan, err error) {
+func (o *fleetOptions) plan(env *cli.Env, now time.Time) (p fleetPlan, err error) {
 	p.bootstrap, err = fleetPeers(o.peers)
 	if err != nil {
 		return p, err
 	}
 	var file *acl.File
-	p.text, file, err = o.readPolicy()
+	p.text, file, err = o.readPolicy(env)
 	if err != nil {
 		return p, err
 	}
@@ -170,10 +170,10 @@ func fleetPeers(given []string) (peers []string, err error) {
 }
 
 // readPolicy returns the text of --policy, or the default one.
-func (o *fleetOptions) readPolicy() (text []byte, file *acl.File, err error) {
+func (o *fleetOptions) readPolicy(env *cli.Env) (text []byte, file *acl.File, err error) {
 	text = []byte(acl.FleetPolicy)
 	if o.policy != "" {
-		text, err = signing.ReadPolicy(o.policy)
+		text, err = signing.ReadPolicy(env, o.policy)
 		if err != nil {
 			return nil, nil, err
 		}

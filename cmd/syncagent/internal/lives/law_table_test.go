@@ -153,6 +153,9 @@ var table = []row{
 		inEnd:  sees("web", "services show", prints("/srv/$CLIENT"))},
 	{of: "services edit", line: "services edit --admin-key $ADMIN", promise: "the hosts of the group get the file in force, with the edit",
 		inEnd: sees("web", "services show", prints("@web", "# edited"))},
+	{of: "plan", line: "plan $D/deploy", promise: "the prefix has the files and nothing else", before: inTurn(inputFiles, deploysInput), refused: true},
+	{of: "apply", line: "apply $D/deploy --timeout 3s", promise: "all readers have the files and nothing else", remote: true,
+		before: inTurn(inputFiles, deploysInput), effect: onlyInput},
 	{of: "services show", line: "services show", promise: "it prints the last file", atOnce: prints("@web")},
 
 	// The policy.
@@ -415,3 +418,5 @@ func checkTellsOfGaps(tr *trial, _ result) error {
 func joinsWithOutput(tr *trial, r result) error {
 	return exits("subject", "join "+r.stdout+" --dir $D/new --name other --listen /ip4/127.0.0.1/tcp/7424", cli.ExitOK)(tr, r)
 }
+
+var deploysInput = writes("deploy", "directories: [{dir: in, prefix: $P}]")

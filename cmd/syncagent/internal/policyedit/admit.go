@@ -17,6 +17,7 @@ const (
 	identityLineHint = "give the line that `syncagent join` printed there: syncagent acl admit 'identity NAME PEERID'"
 )
 
+// AdmitOptions are the flags of Admit.
 type AdmitOptions struct {
 	AdminKey          string
 	Groups            []string
@@ -27,6 +28,7 @@ type AdmitOptions struct {
 	fromIDNew map[string]bool // by peer ID; chooseHosts fills it
 }
 
+// Admit adds hosts or keys to the policy, or to groups.
 func Admit(ctx context.Context, env *cli.Env, args []string, o AdmitOptions) error {
 	o.fromIDNew = map[string]bool{}
 	hosts, err := chooseHosts(ctx, env, args, o)

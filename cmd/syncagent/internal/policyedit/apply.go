@@ -14,74 +14,109 @@ import (
 	"syncagent/internal/record"
 )
 
+// ApplyOptions are the flags of Apply, Edit and Revert.
 type ApplyOptions struct {
 	AdminKey  string
 	Loss      lossOptions
 	merge     bool // only of apply and edit
 	Overwrite bool // only of apply
+	DryRun    bool // only of apply
 }
 
+// AddFlags adds the flags that the commands with these options share.
 func (o *ApplyOptions) AddFlags(cmd *cobra.Command) {
 	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
 	o.Loss.AddFlags(cmd)
 	cmd.Flags().BoolVar(&o.merge, "merge", false, "resolve all forks of the policy, even if the file lacks some of their changes")
 }
 
+// Apply puts a policy file in force.
 func Apply(ctx context.Context, env *cli.Env, args []string, o ApplyOptions) error {
-	return applyFile(ctx, env, args[0], o, func(*change) error { return nil })
-}
-
-// applyFile puts a file in force, unless checkBase refuses the policy that it would replace.
-func applyFile(ctx context.Context, env *cli.Env, name string, o ApplyOptions, checkBase func(*change) error) error {
-	text, err := signing.ReadPolicy(name)
+	if args[0] == "-" && o.AdminKey == "-" {
+		return cli.Usagef("FILE and --admin-key cannot both be standard input")
+	}
+	file, err := readFile(env, args[0])
 	if err != nil {
 		return err
 	}
-	var closed []acl.Invitation
+	if o.DryRun {
+		return dryRun(ctx, env, file, o)
+	}
+	_, err = applyFile(ctx, env, file, o, func(*change) error { return nil })
+	return err
+}
+
+// policyFile is a text that somebody wrote.
+type policyFile struct {
+	name string // for messages
+	text []byte
+}
+
+// readFile reads a policy file, or standard input for the name -.
+func readFile(env *cli.Env, name string) (f policyFile, err error) {
+	f.name = name
+	if name == "-" {
+		f.name = "standard input"
+	}
+	f.text, err = signing.ReadPolicy(env, name)
+	return f, err
+}
+
+// applyFile puts a file in force, unless checkBase refuses the policy that it would replace. It returns the change that was made.
+func applyFile(ctx context.Context, env *cli.Env, file policyFile, o ApplyOptions, checkBase func(*change) error) (last *change, err error) {
 	err = applyPolicy(ctx, env, o.AdminKey, guardServices(env, o.Loss.drop, guardLoss(env, o.Loss)), func(p *change) ([]byte, error) {
+		last = p
 		if err := checkBase(p); err != nil {
 			return nil, err
 		}
-		p.merge = mergeComplete
-		if o.merge {
-			p.merge = mergeAll
-		}
-		completed, err := p.prepare(ctx, env, name, text)
-		if err != nil {
-			return nil, err
-		}
-		next, err := acl.Parse(completed)
-		if err != nil {
-			return nil, err
-		}
-		if !o.Overwrite {
-			if err := p.refuseOutdated(ctx, env, name, text, next); err != nil {
-				return nil, err
-			}
-		}
-		completed, closed, err = p.closeWaysBack(ctx, env, completed, next)
-		if err != nil {
-			return nil, err
-		}
-		if p.now == nil || (len(closed) == 0 && !isCopy(text, p.origin, p.now.Signed)) { // the file has not seen those retirements
-			p.edition = new(edition.Of(text))
-		}
-		p.mayRepeat, err = p.needsNoSignature(ctx, env, next)
-		if err != nil {
-			return nil, err
-		}
-		for _, w := range newWarnings(p.file(), p.origin, next) {
-			env.Warn("%s: %s", name, w) // not through p.warnings, which would ask a question
-		}
-		if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
-			p.risks = append(p.risks, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
-		}
-		return p.carryKeeps(ctx, env, text, completed, o.Loss)
+		return p.fromFile(ctx, env, file, o)
 	})
 	if err == nil {
-		reportClosed(env, closed, "a revoked host", o.AdminKey, false)
+		reportClosed(env, last.closed, "a revoked host", o.AdminKey, false)
 	}
-	return err
+	return last, err
+}
+
+// fromFile is the edit that replaces the text in force by a file.
+func (p *change) fromFile(ctx context.Context, env *cli.Env, file policyFile, o ApplyOptions) ([]byte, error) {
+	name, text := file.name, file.text
+	p.merge = mergeComplete
+	if o.merge {
+		p.merge = mergeAll
+	}
+	completed, err := p.prepare(ctx, env, name, text)
+	if err != nil {
+		return nil, err
+	}
+	p.completed = completed
+	next, err := acl.Parse(completed)
+	if err != nil {
+		return nil, err
+	}
+	if !o.Overwrite {
+		p.outdated = p.refuseOutdated(ctx, env, name, text, next)
+	}
+	if p.outdated != nil && (!p.blind || api.CodeOf(p.outdated) != api.CodePrecondition) {
+		return nil, p.outdated
+	}
+	completed, p.closed, err = p.closeWaysBack(ctx, env, completed, next)
+	if err != nil {
+		return nil, err
+	}
+	if p.now == nil || (len(p.closed) == 0 && !isCopy(text, p.origin, p.now.Signed)) { // the file has not seen those retirements
+		p.edition = new(edition.Of(text))
+	}
+	p.mayRepeat, err = p.needsNoSignature(ctx, env, next)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range newWarnings(p.file(), p.origin, next) {
+		env.Warn("%s: %s", name, w) // not through p.warnings, which would ask a question
+	}
+	if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
+		p.risks = append(p.risks, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
+	}
+	return p.carryKeeps(ctx, env, text, completed, o.Loss)
 }
 
 // needsNoSignature reports whether signing the text in force again would bring nothing. A new signature may be what the admin is after,
@@ -127,13 +162,21 @@ func newWarnings(now, written, next *acl.File) (warnings []acl.Warning) {
 
 // prepare checks a text that somebody wrote, and adds the lines that it leaves out.
 func (p *change) prepare(ctx context.Context, env *cli.Env, name string, text []byte) ([]byte, error) {
-	file, err := parseWritten(name, text)
+	file, err := acl.Parse(acl.Unsigned(text))
 	if err != nil {
-		return nil, err
+		return nil, signing.BadPolicy(name, err)
 	}
 	if file.Network != (record.NetworkID{}) && file.Network != p.network {
 		return nil, api.Errorf("wrong_network", "%s is for network %s, this is %s", name, file.Network, p.network).
 			WithHint("remove its network line")
+	}
+	text, err = p.resolveNames(ctx, env, name, text, file)
+	if err != nil {
+		return nil, err
+	}
+	file, err = parseWritten(name, text)
+	if err != nil {
+		return nil, err
 	}
 	return p.completeAndTest(ctx, env, name, text, file)
 }

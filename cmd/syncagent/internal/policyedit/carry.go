@@ -43,6 +43,9 @@ func (p *change) carryKeeps(ctx context.Context, env *cli.Env, written, text []b
 	if len(lines) == 0 {
 		return text, nil
 	}
+	if p.blind {
+		return p.carried.add(text, lines.prune(env, bare, demand{})), nil
+	}
 	options := previewOptions{voided: true}
 	if o.drop {
 		options.changes = &p.carried.unshielded

@@ -38,8 +38,15 @@ type change struct {
 	handsOver  bool // the text replaces the admin keys, which no revert undoes
 	confirms   bool // the command asks the members itself whether they have the text
 	dryRun     bool // the text is checked, and not signed
+	blind      bool // the dry run asks nothing about values, and continues if the file is outdated
 	mayRepeat  bool // a text that says the same as the one in force is not signed
 	fresh      bool // the text has no parent: it comes with a handover, and goes back to an earlier one
+
+	// Only for a written file.
+	shortened map[string]bool  // the full names for which it has short ones
+	completed []byte           // its text with full names, and with the lines that it must not leave out
+	closed    []acl.Invitation // that are retired, because a host that it revokes could return by them
+	outdated  error            // it would undo changes that it has not seen
 
 	text      []byte    // unsigned, without a parent
 	next      *acl.File // the same, parsed
@@ -166,6 +173,7 @@ func (p *change) takeWarnings() []string {
 	return warnings
 }
 
+// NameOf names a signed text in a message.
 func NameOf(text *acl.Signed) string {
 	return fmt.Sprintf("policy %d (%x)", text.Serial, text.Hash[:6])
 }
@@ -294,6 +302,7 @@ func askLog(ctx context.Context, env *cli.Env) ([]LoggedText, error) {
 	return ParseLog(r)
 }
 
+// ParseLog returns the texts of an answer to Log.
 func ParseLog(r *apiv1.LogResponse) (log []LoggedText, err error) {
 	for _, t := range r.GetTexts() {
 		signed, err := acl.ParseSigned(t.GetSigned())

@@ -13,7 +13,7 @@ import (
 // CheckedPolicy reads and checks the policy file that words name, or else the policy in force.
 func CheckedPolicy(ctx context.Context, env *cli.Env, words []string) (name string, file *acl.File, err error) {
 	if len(words) > 0 {
-		text, err := signing.ReadPolicy(words[0])
+		text, err := signing.ReadPolicy(env, words[0])
 		if err != nil {
 			return "", nil, err
 		}
@@ -35,15 +35,19 @@ func CheckedPolicy(ctx context.Context, env *cli.Env, words []string) (name stri
 
 // checkFile checks a text as apply would. Without an agent of its network, the tests know only the hosts that the text names.
 func checkFile(ctx context.Context, env *cli.Env, name string, text []byte) (*acl.File, error) {
-	file, err := parseWritten(name, text)
-	if err != nil || !testsInvited(file) {
-		return file, err
+	file, err := acl.Parse(acl.Unsigned(text))
+	if err != nil || len(file.Invitations()) == 0 || len(file.Tests)+len(file.Undefined()) == 0 {
+		return signing.CheckPolicy(name, text)
 	}
 	now, err := env.Policy(ctx)
 	if err == nil && slices.ContainsFunc(file.Invitations(), func(i acl.Invitation) bool { return now.File.HasKey(i.Key) }) {
 		p := &change{network: now.Network}
 		p.startFrom(now)
-		_, err = p.completeAndTest(ctx, env, name, text, file)
+		var completed []byte
+		completed, err = p.prepare(ctx, env, name, text)
+		if err == nil && len(p.shortened) > 0 { // as it was written, it would get warnings of unknown names
+			return acl.Parse(completed)
+		}
 		if err == nil || api.CodeOf(err) == api.CodeBadPolicy {
 			return file, err
 		}

@@ -11,25 +11,22 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/signing"
 )
 
+// Diff prints what a file would change: lines, rights and values.
 func Diff(ctx context.Context, env *cli.Env, args []string) error {
-	text, err := signing.ReadPolicy(args[0])
+	file, err := readFile(env, args[0])
 	if err != nil {
 		return err
 	}
-	file, err := parseWritten(args[0], text)
-	if err != nil {
-		return err
-	}
+	text := file.text
 	now, err := env.Policy(ctx)
 	if err != nil {
 		return err
 	}
 	p := &change{network: now.Network}
 	p.startFrom(now)
-	completed, err := p.completeAndTest(ctx, env, args[0], text, file)
+	completed, err := p.prepare(ctx, env, file.name, text)
 	if err != nil {
 		return err
 	}
@@ -64,23 +61,8 @@ func Diff(ctx context.Context, env *cli.Env, args []string) error {
 	show := func(result map[string]any, words ...any) {
 		env.Show(result, func() { fmt.Fprintln(env.Stdout, words...) })
 	}
-	for _, change := range acl.Changes(now.File, p.next) {
-		sign, kind := ">", "added"
-		if change[0] == '-' {
-			sign, kind = "<", "removed"
-		}
-		show(map[string]any{"type": kind, "line": change[2:]}, sign, change[2:])
-	}
-	for _, r := range e.rights {
-		for _, kind := range []struct {
-			sign, name string
-			op         acl.Op
-		}{{"+", "gained", r.Gained}, {"-", "lost", r.Lost}, {"=", "kept", r.Kept}} {
-			if kind.op != 0 {
-				show(map[string]any{"type": kind.name, "subject": r.Subject, "path": r.Path, "operation": kind.op.String()},
-					kind.sign, strings.TrimSpace(r.Subject+" "+r.Path), kind.op)
-			}
-		}
+	for _, d := range differencesOf(acl.Changes(now.File, p.next), e.rights) {
+		d.show(env)
 	}
 	slices.SortFunc(changes, func(a, b *apiv1.PathChange) int { return cmp.Compare(a.GetPath(), b.GetPath()) })
 	lost := 0
@@ -108,6 +90,41 @@ func Diff(ctx context.Context, env *cli.Env, args []string) error {
 		env.Warn("`syncagent acl apply` refuses to remove %s while the services file has services for it", group)
 	}
 	return nil
+}
+
+// Difference is a line or a right that a policy would gain or lose.
+type Difference struct {
+	Text   string         // for people
+	Fields map[string]any // for -o json
+}
+
+func (d Difference) show(env *cli.Env) {
+	env.Show(d.Fields, func() { fmt.Fprintln(env.Stdout, d.Text) })
+}
+
+// differencesOf describes the results of acl.Changes and acl.Diff.
+func differencesOf(lines []string, rights []acl.RightChange) (all []Difference) {
+	for _, line := range lines {
+		sign, kind := "> ", "added"
+		if line[0] == '-' {
+			sign, kind = "< ", "removed"
+		}
+		all = append(all, Difference{sign + line[2:], map[string]any{"type": kind, "line": line[2:]}})
+	}
+	for _, r := range rights {
+		for _, kind := range []struct {
+			sign, name string
+			op         acl.Op
+		}{{"+", "gained", r.Gained}, {"-", "lost", r.Lost}, {"=", "kept", r.Kept}} {
+			if kind.op != 0 {
+				all = append(all, Difference{
+					fmt.Sprintf("%s %s %s", kind.sign, strings.TrimSpace(r.Subject+" "+r.Path), kind.op),
+					map[string]any{"type": kind.name, "subject": r.Subject, "path": r.Path, "operation": kind.op.String()},
+				})
+			}
+		}
+	}
+	return all
 }
 
 // versionLine describes an entry by its author and time.

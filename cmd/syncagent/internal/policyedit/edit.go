@@ -8,6 +8,7 @@ import (
 	"syncagent/cmd/syncagent/internal/signing"
 )
 
+// Edit opens the policy in an editor, and applies the result.
 func Edit(ctx context.Context, env *cli.Env, _ []string, o ApplyOptions) error {
 	admin, err := signing.LoadAdmin(ctx, env, o.AdminKey)
 	if err != nil {
@@ -28,12 +29,17 @@ func Edit(ctx context.Context, env *cli.Env, _ []string, o ApplyOptions) error {
 	ctx, stop := d.Edit(ctx)
 	defer stop()
 	_, err = d.Save(ctx, func() error {
-		return applyFile(ctx, env, d.File, o, func(p *change) error {
+		file, err := readFile(env, d.File)
+		if err != nil {
+			return err
+		}
+		_, err = applyFile(ctx, env, file, o, func(p *change) error {
 			if p.now == nil || p.now.Hash != opened.Hash {
 				return d.Outdated()
 			}
 			return nil
 		})
+		return err
 	})
 	return err
 }

@@ -1,7 +1,6 @@
 package policyedit
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -55,8 +54,10 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 	copied := madeFrom(text, p.now.Signed)
 	names := file.NameSet() // there may be thousands of invited hosts
 	plainNames := p.now.All.PlainNames()
-	var added, hints, removed []string
-	for _, id := range p.now.All.Identities {
+	groups, addedBefore := groupsByName(p.now.All), addedGroups(p.now)
+	var lines, added, hints, removed []string
+	byName := func(a, b acl.Identity) int { return strings.Compare(a.Alias, b.Alias) } // the same file must give the same text again
+	for _, id := range slices.SortedFunc(slices.Values(p.now.All.Identities), byName) {
 		plain, invited := plainNames[id.Key]
 		if invited && copied && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) && !file.HasKey(id.Key) {
 			removed = append(removed, id.Alias)
@@ -70,22 +71,26 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 		if !names[id.Alias] || file.HasKey(id.Key) || hasIdentity(file, id.Alias) {
 			continue
 		}
-		lines := p.linesOf(id, file)
+		before, wasAdded := addedBefore[id.Alias]
+		present := p.linesOf(id, groups[id.Alias], file)
 		switch {
 		case !p.now.File.HasKey(id.Key):
-			added = append(added, lines...)
-		case !copied && p.now.Member(id.Key): // in a copy, somebody has removed the line on purpose
+			lines = append(lines, present...)
+			added = append(added, present...)
+		case copied: // somebody has removed the line on purpose
+		case wasAdded:
+			lines = append(lines, p.linesOf(id, before, file)...)
+		case p.shortened[id.Alias]:
+			lines = append(lines, p.linesOf(id, p.withInvitation(groups[id.Alias]), file)...)
+		case p.now.Member(id.Key):
 			return nil, api.Errorf(api.CodePrecondition, "%s names %s and lacks its identity line, so that host would lose all rights", name, id.Alias).
-				WithHint("remove the name, or add those of these lines that it should keep:\n%s", strings.Join(lines, "\n"))
+				WithHint("remove the name, or add those of these lines that it should keep:\n%s", strings.Join(present, "\n"))
 		}
 	}
-	p.warn("these names mean no host in a policy, where an invited host needs its full name", hints)
+	p.warn("these names mean no host in the policy in force, and a host gets their rights only by its full name", hints)
 	p.warn("these lines are added for invited hosts, which then stay even if their invitation is revoked", added)
 	p.warn("this removes hosts despite their invitation; to take only a group from one, keep its identity line and its other groups", removed)
-	text = acl.Unsigned(text)
-	if len(added) > 0 {
-		text = fmt.Appendf(nil, "%s\n%s\n", bytes.TrimSuffix(text, []byte("\n")), strings.Join(added, "\n"))
-	}
+	text = appendMarked(slices.Clip(acl.Unsigned(text)), lines, addedMark)
 	if copied {
 		return acl.KeepFormer(text, p.file())
 	}
@@ -103,18 +108,6 @@ func (p *change) complete(ctx context.Context, env *cli.Env, name string, text [
 func hasIdentity(file *acl.File, name string) bool {
 	_, found := file.KeyOf(name)
 	return found
-}
-
-// linesOf returns the lines that keep a host what it is now, as far as a new text has its groups.
-func (p *change) linesOf(id acl.Identity, next *acl.File) []string {
-	lines := []string{id.String()}
-	for _, g := range p.now.All.Groups {
-		line := "group    " + g.Name + " " + id.Alias
-		if slices.Contains(g.Members, id.Alias) && next.HasGroup(g.Name) && !slices.Contains(lines, line) {
-			lines = append(lines, line)
-		}
-	}
-	return lines
 }
 
 // checkOwnInvitation refuses to revoke a permanent invitation that is the only one of the agent's host. Most likely all hosts came by

@@ -15,6 +15,7 @@ import (
 	"syncagent/internal/record"
 )
 
+// HandoverOptions are the flags of Handover.
 type HandoverOptions struct {
 	AdminKeys []string
 	From      string
@@ -22,6 +23,7 @@ type HandoverOptions struct {
 	Loss      lossOptions
 }
 
+// Handover replaces the admin keys, or lists those that hosts trust.
 func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOptions) error {
 	if len(args) == 0 {
 		env.IgnoredExcept("without KEY, the command lists the admin keys of the hosts")

@@ -17,6 +17,7 @@ import (
 	"syncagent/internal/shell"
 )
 
+// InviteOptions are the flags of Invite.
 type InviteOptions struct {
 	AdminKey    string
 	Until, Away string
@@ -42,6 +43,7 @@ func (o *InviteOptions) terms(now time.Time) (i acl.Invitation, err error) {
 	return i, nil
 }
 
+// Invite makes an invitation, or lists them.
 func Invite(ctx context.Context, env *cli.Env, args []string, o InviteOptions) error {
 	if len(args) == 0 {
 		env.IgnoredExcept("without @GROUP, the command lists the invitations")

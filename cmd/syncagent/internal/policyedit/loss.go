@@ -33,12 +33,16 @@ type lossOptions struct {
 	keepAll         bool     // the revocation voids no version that counts now
 }
 
+// AddFlags adds the flags that the commands with these options share.
 func (o *lossOptions) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.keep, "keep", false, "keep the live values and the deletes that would be lost")
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "accept that values are lost or replaced, or that deleted values or retired keys return")
 	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation if hosts would lose read access")
 	cmd.MarkFlagsMutuallyExclusive("keep", "drop")
 }
+
+// Yes reports whether the user has confirmed all questions in advance.
+func (o *lossOptions) Yes() bool { return o.yes }
 
 // guardLoss refuses a text that would lose or expose values, or adds lines that keep them. It warns of all else that
 // goes or returns, and asks the user. A revocation stops only if the user declines, or if it cannot keep the versions as asked.
@@ -102,7 +106,7 @@ func (p *change) confirm(env *cli.Env, yes bool, warnings []string, hint string)
 		}
 		return api.Errorf(codeWouldLose, "%s", strings.Join(p.risks, "\n")).WithHint("nothing is changed; accept this with -y")
 	}
-	return env.WarnAndAsk(yes, slices.Concat(p.risks, warnings), hint, "put this policy in force")
+	return env.WarnAndAsk(yes || p.dryRun, slices.Concat(p.risks, warnings), hint, "put this policy in force")
 }
 
 // acceptLosses returns an error unless the admin has accepted what would be lost or exposed.

@@ -13,6 +13,7 @@ import (
 	"syncagent/internal/shell"
 )
 
+// Pending lists the hosts that wait for admission.
 func Pending(ctx context.Context, env *cli.Env, _ []string) error {
 	l, err := askWaiting(ctx, env)
 	if err != nil {

@@ -110,13 +110,17 @@ func applyAs(ctx context.Context, env *cli.Env, admin *signing.Admin, check func
 	}
 }
 
-// draft makes the text from the policy in force, and shows the admin what it does.
+// draft makes the text from the policy in force, and shows the admin what it does. Without an admin, it assumes the last signer.
 func (p *change) draft(ctx context.Context, env *cli.Env, admin *signing.Admin, check func(context.Context, *change) error, edit func(*change) ([]byte, error)) error {
 	if err := p.load(ctx, env); err != nil {
 		return err
 	}
-	if err := admin.CheckBase(p.base()); err != nil {
-		return err
+	if admin != nil {
+		if err := admin.CheckBase(p.base()); err != nil {
+			return err
+		}
+	} else if p.now != nil {
+		p.signer, _ = p.now.SignedBy(p.network, p.admins.Keys())
 	}
 	text, err := edit(p)
 	if err != nil || text == nil {

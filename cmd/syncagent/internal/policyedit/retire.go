@@ -8,12 +8,14 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
+// RetireOptions are the flags of Retire.
 type RetireOptions struct {
 	AdminKey string
 	At       string
 	Loss     lossOptions
 }
 
+// Retire ends the rights of a key, and keeps what it wrote.
 func Retire(ctx context.Context, env *cli.Env, args []string, o RetireOptions) error {
 	until := time.Now()
 	if o.At != "" {

@@ -12,6 +12,7 @@ import (
 	"syncagent/internal/record"
 )
 
+// Revert puts the rules of an earlier policy in force again.
 func Revert(ctx context.Context, env *cli.Env, args []string, o ApplyOptions) error {
 	old, err := ChoosePolicy(ctx, env, args)
 	if err != nil {

@@ -27,6 +27,7 @@ const maxKeepFile = 16 << 20
 // allVersions is the age for --since that hints and recipes give, because no honest version is older.
 const allVersions = 3650 * 24 * time.Hour
 
+// RevokeOptions are the flags of Revoke.
 type RevokeOptions struct {
 	AdminKey        string
 	Since, KeepFile string
@@ -48,6 +49,7 @@ type revocation struct {
 	unchecked error            // see change
 }
 
+// Revoke locks a key out permanently.
 func Revoke(ctx context.Context, env *cli.Env, args []string, o RevokeOptions) error {
 	r := &revocation{RevokeOptions: o, who: args[0]}
 	if o.Since != "" {

@@ -74,6 +74,7 @@ func inGroup(f *acl.File, group, alias string) bool {
 	return slices.ContainsFunc(f.Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, alias) })
 }
 
+// OpenInvitations returns the invitations by which a host can still join.
 func OpenInvitations(f *acl.File) []acl.Invitation {
 	return slices.DeleteFunc(f.Invitations(), func(i acl.Invitation) bool { return time.Now().After(i.Until) || revokes(f, i.Key) })
 }

@@ -14,47 +14,58 @@ import (
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
+	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/usertext"
 	"syncagent/internal/yamlscan"
 )
 
+// Options are the flags of Apply and Edit.
 type Options struct {
+	key            string // file of the key that signs the writes; empty: the agent signs
 	adminKey, wait string
+	noAgentRule    bool // the policy gets no rule by which the agent's host may publish
 	dryRun         bool
 	Overwrite      bool
 }
 
+// AddFlags adds the flags that Apply and Edit share.
 func (o *Options) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change on which hosts, but change nothing")
 	cmd.Flags().StringVar(&o.wait, "wait", "", "wait until `HOSTS` run the file: all, connected, a number or NAME,...")
 	signing.AddAdminKeyFlag(cmd, &o.adminKey)
 }
 
+// Apply publishes a services file, and waits for the hosts.
 func Apply(ctx context.Context, env *cli.Env, args []string, o Options) error {
-	name := args[0]
-	if name == "-" && o.adminKey == "-" {
-		return cli.Usagef("FILE and --admin-key cannot both be standard input")
-	}
-	versions, err := services.AskVersions(ctx, env.Services()) // before the texts, so that a file published in between counts as a conflict
-	if err != nil && (o.dryRun || !o.Overwrite) {
-		return cannotCompare(err, o.dryRun)
-	}
-	r, err := prepare(ctx, env, name, o)
-	if err != nil || o.dryRun {
-		return err
-	}
-	if len(r.rules) == 0 || r.same != nil { // a new rule can make earlier copies count
-		r.replaces = versions
-	}
-	sent, err := publish(ctx, env, o, r)
-	if api.CodeOf(err) == api.CodePrecondition {
-		return api.Errorf(api.CodePrecondition, "somebody has published a services file meanwhile, so nothing was written").WithHint("run this command again")
-	}
+	sent, err := send(ctx, env, args[0], o)
 	if err != nil {
 		return err
 	}
 	return sent.await(ctx, env)
+}
+
+// send checks and publishes a file.
+func send(ctx context.Context, env *cli.Env, name string, o Options) (sent delivery, err error) {
+	if name == "-" && o.adminKey == "-" {
+		return sent, cli.Usagef("FILE and --admin-key cannot both be standard input")
+	}
+	versions, err := services.AskVersions(ctx, env.Services()) // before the texts, so that a file published in between counts as a conflict
+	if err != nil && (o.dryRun || !o.Overwrite) {
+		return sent, cannotCompare(err, o.dryRun)
+	}
+	r, err := prepare(ctx, env, name, o)
+	if err != nil || o.dryRun {
+		return sent, err
+	}
+	if len(r.rules) == 0 || r.same != nil { // a new rule can make earlier copies count
+		r.replaces = versions
+	}
+	sent, err = publish(ctx, env, o, r)
+	if api.CodeOf(err) == api.CodePrecondition {
+		return sent, api.Errorf(api.CodePrecondition, "somebody has published a services file meanwhile, so nothing was written").WithHint("run this command again")
+	}
+	return sent, err
 }
 
 // cannotCompare returns the error for a file in force that the command cannot read.
@@ -72,6 +83,52 @@ func cannotCompare(err error, dryRun bool) error {
 
 // prepare checks a file, and prints what it would change.
 func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*release, error) {
+	c, err := compare(ctx, env, name, env, !o.noAgentRule)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
+		return nil, err
+	}
+	if !o.Overwrite {
+		if err := c.refuseOutdated(); err != nil {
+			return nil, err
+		}
+	}
+	changes := c.warn(ctx, env, env, nil)
+	if o.dryRun {
+		for _, rule := range c.rules {
+			env.Note("would add to the policy: %s", rule)
+		}
+		showChanges(env, c.running, &c.file)
+	} else if !changes {
+		env.Note("no service changes")
+	}
+	serial := uint64(time.Now().UnixMilli()) // higher than that of a file which this host has not seen
+	if c.before.newest != nil {
+		serial = max(serial, c.before.newest.Serial+1)
+	}
+	r := &release{text: c.written.text, serial: serial, edition: c.written.editionAs(serial, c.running.newest), groups: c.groups, rules: c.rules}
+	if c.isPublished() && !c.running.faulty {
+		r.same = c.before.newest
+	}
+	return r, nil
+}
+
+// comparison is a valid file beside what the store has and the hosts run.
+type comparison struct {
+	name    string
+	written source
+	file    services.File
+	policy  *cli.Policy // under which the file is to run
+	before  published
+	running runningFiles
+	groups  []string // that get a copy
+	rules   []string // that the policy lacks
+}
+
+// compare reads a file, and checks it against the policy of which next tells. See missingRules for agentRule.
+func compare(ctx context.Context, env *cli.Env, name string, next policyedit.Policies, agentRule bool) (*comparison, error) {
 	text, err := readText(env, name)
 	if err != nil {
 		return nil, err
@@ -82,64 +139,62 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if err := yamlscan.CheckPortable(text); err != nil {
 		return nil, api.Errorf(api.CodeBadConfig, "%s: %w", name, err)
 	}
-	file, err := services.Parse(name, text)
+	c := &comparison{name: name, written: sourceOf(text)}
+	c.file, err = services.Parse(name, text)
 	if err != nil {
 		return nil, err
 	}
-	for _, warning := range file.Warnings() {
+	for _, warning := range c.file.Warnings() {
 		env.Warn("%s: %s", name, warning)
 	}
-	warnOfContainers(env, &file)
-	policy, err := env.Policy(ctx, api.ServicesPrefix)
+	warnOfContainers(env, &c.file)
+	c.policy, err = next.Policy(ctx, api.ServicesPrefix)
 	if err != nil {
 		return nil, err
 	}
-	if err := file.CheckAgainst(name, policy); err != nil {
+	if err := c.file.CheckAgainst(name, c.policy); err != nil {
 		return nil, err
 	}
-	if err := file.CheckNested(ctx, env.Services(), name, policy); err != nil {
-		return nil, err
-	}
-	before, err := readPublished(ctx, env, policy)
+	c.before, c.running, err = askPresent(ctx, env)
 	if err != nil {
 		return nil, err
 	}
-	groups := slices.Concat(file.Groups(), before.groups) // a group that the file no longer names must learn that
-	slices.Sort(groups)
-	groups = slices.Compact(groups)
-	rules, err := missingRules(ctx, env, policy, file.Groups())
+	c.groups = slices.Concat(c.file.Groups(), c.before.groups) // a group that the file no longer names must learn that
+	slices.Sort(c.groups)
+	c.groups = slices.Compact(c.groups)
+	c.rules, err = missingRules(ctx, env, c.policy, c.file.Groups(), agentRule)
+	return c, err
+}
+
+// askPresent returns the files that the store has, and that the hosts run.
+func askPresent(ctx context.Context, env *cli.Env) (p published, r runningFiles, err error) {
+	policy, err := env.Policy(ctx)
 	if err != nil {
-		return nil, err
+		return p, r, err
 	}
-	running := askRunning(ctx, env, policy, before)
-	written := sourceOf(text)
-	if !o.Overwrite {
-		if err := refuseOutdated(name, written, &file, before, running); err != nil {
-			return nil, err
-		}
+	p, err = readPublished(ctx, env, policy)
+	if err != nil {
+		return p, r, err
 	}
-	changes := showPlan(ctx, env, policy, groups, running, &file)
-	hintRules(env, slices.Concat(warnOfRights(env, policy, &file), warnOfLockRules(ctx, env, policy, &file)))
-	reports := askReports(ctx, env)
-	warnOfStopped(env, reports, running, &file)
-	if o.dryRun {
-		for _, rule := range rules {
-			env.Note("would add to the policy: %s", rule)
-		}
-		showChanges(env, running, &file)
-	} else if !changes {
-		env.Note("no service changes")
-	}
-	serial := uint64(time.Now().UnixMilli()) // higher than that of a file which this host has not seen
-	if before.newest != nil {
-		serial = max(serial, before.newest.Serial+1)
-	}
-	r := &release{text: written.text, serial: serial, edition: written.editionAs(serial, running.newest), groups: groups, rules: rules}
-	intact := len(before.wrong) == 0 && len(before.groups) == len(groups)
-	if written.repeats(before.newest) && intact && !running.faulty {
-		r.same = before.newest
-	}
-	return r, nil
+	return p, askRunning(ctx, env, policy, p), nil
+}
+
+// isPublished reports whether every group has a valid copy with the text of the file.
+func (c *comparison) isPublished() bool {
+	return c.written.repeats(c.before.newest) && len(c.before.wrong) == 0 && len(c.before.groups) == len(c.groups)
+}
+
+func (c *comparison) refuseOutdated() error {
+	return refuseOutdated(c.name, c.written, &c.file, c.before, c.running)
+}
+
+// warn prints what the file changes, and its likely mistakes. The prefixes in supplied get their values first. It reports whether
+// anything changes.
+func (c *comparison) warn(ctx context.Context, env *cli.Env, next policyedit.Policies, supplied []string) (changes bool) {
+	changes = showPlan(ctx, env, c, supplied)
+	hintRules(env, slices.Concat(warnOfRights(env, c.policy, &c.file), warnOfLockRules(ctx, env, next.ShowPolicy, c.policy, &c.file)))
+	warnOfStopped(env, askReports(ctx, env), c.running, &c.file)
+	return changes
 }
 
 // warnOfContainers can read only those scripts of the services that are on this host, too.

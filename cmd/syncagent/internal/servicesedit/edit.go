@@ -13,6 +13,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 )
 
+// Edit opens the file in force in an editor, and applies the result.
 func Edit(ctx context.Context, env *cli.Env, _ []string, o Options) error {
 	if !o.dryRun {
 		if _, err := signing.LoadAdmin(ctx, env, o.adminKey); err != nil {

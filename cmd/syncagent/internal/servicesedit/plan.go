@@ -60,19 +60,20 @@ func (e edit) title() string {
 	return ""
 }
 
-// showPlan prints on standard error what a file changes for each group, and warns of services that would get no values. Running has the
-// files that the hosts of each group run. It reports whether anything changes.
-func showPlan(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string, running runningFiles, file *services.File) (changes bool) {
-	hosts, next := services.HostsOf(policy), rolesOf(file)
-	for _, group := range groups {
-		p := planner{env: env, group: group, next: map[string][]services.Definition{}, said: map[string]bool{}}
+// showPlan prints on standard error what a file changes for each group, and warns of services that would get no values.
+// It reports whether anything changes.
+func showPlan(ctx context.Context, env *cli.Env, c *comparison, supplied []string) (changes bool) {
+	file := &c.file
+	hosts, next := services.HostsOf(c.policy), rolesOf(file)
+	for _, group := range c.groups {
+		p := planner{env: env, group: group, supplied: supplied, next: map[string][]services.Definition{}, said: map[string]bool{}}
 		for _, h := range hosts {
 			if slices.Contains(h.Groups, group) {
 				p.hosts = append(p.hosts, h.Alias)
 				p.next[h.Alias] = next.of(h).services
 			}
 		}
-		for _, s := range running.of(group) {
+		for _, s := range c.running.of(group) {
 			before, _ := s.File() // after an error the hosts run none of them
 			for _, e := range editsOf(before.Of(group), file.Of(group)) {
 				p.show(ctx, e)
@@ -90,6 +91,8 @@ type planner struct {
 	hosts []string                         // their names
 	next  map[string][]services.Definition // of each of them, from all its groups
 	said  map[string]bool                  // hosts that run different files have edits in common
+
+	supplied []string // prefixes that get their values before the file is published
 }
 
 func (p *planner) say(how func(string, ...any), format string, args ...any) {
@@ -167,6 +170,9 @@ func (p *planner) warnOfEnd(e edit, losers []string) {
 }
 
 func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
+	if slices.ContainsFunc(p.supplied, func(prefix string) bool { return uses(d, prefix) }) {
+		return
+	}
 	if has.Problem != "" {
 		p.say(p.env.Warn, "%s cannot be rendered: %s", d, has.Problem)
 	}

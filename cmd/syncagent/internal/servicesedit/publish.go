@@ -29,7 +29,7 @@ type release struct {
 }
 
 func (o Options) writer(ctx context.Context, env *cli.Env) (*writer.Writer, error) {
-	w, err := writer.New(ctx, env, writer.Options{Wait: o.wait})
+	w, err := writer.New(ctx, env, writer.Options{Wait: o.wait, Key: o.key})
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
+	"syncagent/agent/inforce"
 	"syncagent/agent/lockadvice"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -15,7 +16,7 @@ import (
 
 // warnOfLockRules names the hosts that the policy keeps out of the restart locks of their services. It returns the rules that
 // are missing.
-func warnOfLockRules(ctx context.Context, env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
+func warnOfLockRules(ctx context.Context, env *cli.Env, show inforce.Show, policy *cli.Policy, file *services.File) (rules []string) {
 	for _, group := range file.Groups() {
 		var hosts []acl.Identity
 		for _, h := range services.HostsOf(policy) {
@@ -24,7 +25,7 @@ func warnOfLockRules(ctx context.Context, env *cli.Env, policy *cli.Policy, file
 			}
 		}
 		for _, lock := range services.LocksOf(file.Of(group)) {
-			lacking, err := lockadvice.Lacking(ctx, env.ShowPolicy, lock, hosts)
+			lacking, err := lockadvice.Lacking(ctx, show, lock, hosts)
 			if err != nil {
 				env.Warn("%s: cannot tell whether its hosts may take the restart lock %s: %v", group, lock, err)
 			}

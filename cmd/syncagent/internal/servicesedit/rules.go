@@ -18,13 +18,17 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and this agent can publish it.
+// missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and, with forAgent, so that
+// this agent can publish it.
 // The policy must have the rights at api.ServicesPrefix.
-func missingRules(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string) (rules []string, err error) {
+func missingRules(ctx context.Context, env *cli.Env, policy *cli.Policy, groups []string, forAgent bool) (rules []string, err error) {
 	for _, group := range groups {
 		if !mayRead(policy, group) {
 			rules = append(rules, group+" "+api.ServicesPrefix+" read")
 		}
+	}
+	if !forAgent {
+		return rules, nil
 	}
 	status, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 	if err != nil {

@@ -19,6 +19,7 @@ type runningFiles struct {
 	newest *services.Signed
 	hosts  []services.Host
 	known  map[string]*services.Signed // by peer ID, of the hosts that follow and answer; nil: the host runs none
+	apart  map[string]bool             // the peer IDs of the hosts that have said that they do not follow
 
 	faulty  bool // a host reports a fault with the last file of one of its groups, or the hosts could not be asked
 	refused bool // a host has not got as far as that file, because of a fault
@@ -26,7 +27,7 @@ type runningFiles struct {
 
 // askRunning asks the hosts of each group about its files, the newest first, until each has one of them.
 func askRunning(ctx context.Context, env *cli.Env, policy *cli.Policy, p published) runningFiles {
-	r := runningFiles{newest: p.newest, hosts: services.HostsOf(policy), known: map[string]*services.Signed{}}
+	r := runningFiles{newest: p.newest, hosts: services.HostsOf(policy), known: map[string]*services.Signed{}, apart: map[string]bool{}}
 	for _, group := range p.groups {
 		for i, file := range p.copies[group].History {
 			r.newest = cmp.Or(r.newest, file.Signed) // after a handover, no present admin has signed one yet
@@ -49,6 +50,7 @@ func (r *runningFiles) ask(ctx context.Context, env *cli.Env, group string, file
 		r.faulty = true
 	}
 	for _, h := range answer.GetHosts() {
+		r.apart[h.GetPeerId()] = h.GetUnmirrored() && r.known[h.GetPeerId()] == nil
 		if last && !h.GetUnmirrored() && h.GetStage() >= apiv1.Stage_STAGE_STORED && h.GetError() != "" {
 			r.faulty = true
 			r.refused = r.refused || h.GetStage() < apiv1.Stage_STAGE_MIRRORED

@@ -10,6 +10,7 @@ import (
 	"syncagent/cmd/syncagent/internal/signing"
 )
 
+// Show prints the file in force.
 func Show(ctx context.Context, env *cli.Env, _ []string) error {
 	policy, err := env.Policy(ctx)
 	if err != nil {

@@ -21,9 +21,9 @@ const MaxPolicyFile = acl.MaxText + 64<<10
 // lineOfPolicy matches an identity, a group or a rule.
 var lineOfPolicy = regexp.MustCompile(`(?m)^\s*(syncagent-policy|identity|group)\s|^\s*\S+\s+(["\x60]?/|peer\b)`)
 
-// ReadPolicy reads a policy file that somebody wrote.
-func ReadPolicy(name string) ([]byte, error) {
-	text, err := cli.ReadLines("policy", name, MaxPolicyFile, lineOfPolicy)
+// ReadPolicy reads a policy file that somebody wrote, or standard input for the name -.
+func ReadPolicy(env *cli.Env, name string) ([]byte, error) {
+	text, err := env.ReadLines("policy", name, MaxPolicyFile, lineOfPolicy)
 	if err != nil {
 		return nil, err
 	}

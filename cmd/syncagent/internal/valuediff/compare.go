@@ -81,6 +81,7 @@ type Difference struct {
 	Diff    string `json:"diff,omitempty"`
 
 	manyLines bool // the reason for Large
+	final     bool // the command has no --reveal
 }
 
 // Compare returns the difference between two sides, or nil. Reveal asks for the lines of private and binary values.
@@ -141,6 +142,8 @@ func (d *Difference) String() string {
 		notes = append(notes, "expiry "+d.Expiry)
 	}
 	switch {
+	case d.final && (d.Hidden == Private || d.Hidden == Binary):
+		notes = append(notes, fmt.Sprintf("%s values differ", d.Hidden))
 	case d.Hidden == Private, d.Hidden == Binary:
 		notes = append(notes, fmt.Sprintf("%s values differ (--reveal shows them)", d.Hidden))
 	case d.manyLines:

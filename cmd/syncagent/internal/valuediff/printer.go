@@ -40,7 +40,8 @@ func (o *Options) Check(env *cli.Env) error {
 type Printer struct {
 	env    *cli.Env
 	reveal bool
-	secret bool // all values count as private
+	show   func(*Difference) // nil: it prints
+	secret bool              // all values count as private
 }
 
 // Printer returns a Printer with these options.
@@ -56,7 +57,12 @@ func (p Printer) Hiding(secret bool) Printer {
 func (p Printer) Print(path string, before, after Side) bool {
 	after.Secret = after.Secret || p.secret
 	d := Compare(path, before, after, p.reveal)
-	if d != nil {
+	switch {
+	case d == nil:
+	case p.show != nil:
+		d.final = true
+		p.show(d)
+	default:
 		p.env.Show(d, func() { fmt.Fprint(p.env.Stdout, d) })
 	}
 	return d != nil
@@ -131,6 +137,11 @@ func (o *Options) Differ(env *cli.Env) importer.Differ {
 		return nil
 	}
 	return differ{o.Printer(env)}
+}
+
+// DifferTo returns an importer.Differ that gives each difference to show, and never has the lines of a private value.
+func DifferTo(env *cli.Env, show func(*Difference)) importer.Differ {
+	return differ{Printer{env: env, show: show}}
 }
 
 type differ struct{ printer Printer }

@@ -2,11 +2,13 @@ package writer
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/api"
 	"syncagent/agent/batch"
 	"syncagent/agent/client"
 	"syncagent/agent/importer"
@@ -30,6 +32,32 @@ func (w *Writer) NewImporter(prefix string, o importer.Options, source string) (
 		s.Waiter = w
 	}
 	return importer.New(s, prefix, o, source)
+}
+
+// AwaitImport waits for the hosts, and then looks for writes that the import had not seen.
+func (w *Writer) AwaitImport(ctx context.Context, i *importer.Importer) error {
+	if err := w.AwaitHosts(ctx); err != nil {
+		return err
+	}
+	return i.Verify(ctx)
+}
+
+// ParseMode reads the mode that an import gives all values: nil for no text, and 0 for "default". What names the option in errors.
+func ParseMode(what, text string) (*uint32, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if text == "default" {
+		return new(uint32(0)), nil
+	}
+	if err := api.CheckDecimalMode(text); err != nil {
+		return nil, cli.Usagef("%s %v", what, err)
+	}
+	bits, err := api.ParseMode(text)
+	if err != nil || bits == 0 {
+		return nil, cli.Usagef("%s: want permission bits in octal such as 0600, at most 0777, or default", what)
+	}
+	return new(uint32(bits)), nil
 }
 
 // SessionOf returns a session without a Writer. Signer is the client that will write.

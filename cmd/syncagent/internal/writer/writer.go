@@ -37,12 +37,13 @@ func (o *Options) AddKeyFlag(cmd *cobra.Command) {
 // Writer sends the writes of one command. Write sends one at once. Add and Change collect changes, and send them in atomic writes that
 // stay below all limits. The command calls Finish after its last change, and Await at its end.
 type Writer struct {
-	env     *cli.Env
-	agent   *client.Client             // it signs with the key of --key
-	keyFlag string                     // see Options.QuotedKeyFlag
-	Written int                        // changes sent
-	OnWrite func(*apiv1.WriteResponse) // called after every write; may be nil
-	DryRun  bool                       // Change prints the change instead of adding it
+	env       *cli.Env
+	agent     *client.Client             // it signs with the key of --key
+	keyFlag   string                     // see Options.QuotedKeyFlag
+	Written   int                        // changes sent
+	OnWrite   func(*apiv1.WriteResponse) // called after every write; may be nil
+	Continued bool                       // the writes of another Writer follow, so mirrors are to wait for them
+	DryRun    bool                       // Change prints the change instead of adding it
 
 	ops              []*apiv1.Op // collected, and not sent yet
 	bytes, slotBytes int         // of ops
@@ -118,7 +119,7 @@ func (w *Writer) send(ctx context.Context, ops []*apiv1.Op, content io.Reader, c
 	}
 	ctx, cancel := limited(ctx)
 	defer cancel()
-	r, err := w.agent.WritePart(ctx, ops, content, complete)
+	r, err := w.agent.WritePart(ctx, ops, content, complete && !w.Continued)
 	if err == nil {
 		w.wrote(r, ops)
 	}

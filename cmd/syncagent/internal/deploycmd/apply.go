@@ -1,0 +1,287 @@
+package deploycmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"syncagent/agent/api"
+	"syncagent/agent/importer"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/cmd/syncagent/internal/signing"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/pause"
+)
+
+type applyOptions struct {
+	policyedit.ApplyOptions
+	write writer.Options
+}
+
+// Apply returns the command `syncagent apply`.
+func Apply(env *cli.Env) *cobra.Command {
+	var o applyOptions
+	cmd := &cobra.Command{
+		Use:        "apply FILE",
+		SuggestFor: []string{"deploy"},
+		Short:      "Bring the fleet to the state of a repository",
+		Long: `Check all that FILE names, then put it in force: the policy, the values, and the services. Each step
+waits for all hosts, and a refusal stops the run. Parts that do not differ are not written, and only
+a new policy or services file needs the admin key. "syncagent plan --help" describes FILE.`,
+		Example:     `  syncagent apply deploy.yaml`,
+		Annotations: cli.Manual("git.md"),
+		RunE:        cli.RunWith(env, runApply, &o),
+	}
+	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
+	o.Loss.AddFlags(cmd)
+	cmd.Flags().Lookup("yes").Usage = "do not ask for confirmation, and import a directory that is empty or seems to be at the wrong depth"
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "undo changes of the policy and the services that the files have not seen")
+	cmd.Flags().StringVar(&o.write.Wait, "wait", "all", "wait for `HOSTS`: all, or connected")
+	o.write.AddKeyFlag(cmd)
+	return cmd
+}
+
+func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
+	if o.write.Wait != "all" && o.write.Wait != "connected" {
+		return cli.Usagef("--wait %q: want all or connected", o.write.Wait)
+	}
+	c, err := newComparison(args[0])
+	if err != nil {
+		return err
+	}
+	for _, d := range c.Directories {
+		d.options.Yes = d.Yes || o.Loss.Yes()
+	}
+	d := &deploy{comparison: c, options: o, env: env}
+	var messages bytes.Buffer // each step prints its own again
+	if err := d.check(ctx, env.Aside(&messages)); err != nil {
+		_, _ = messages.WriteTo(env.Stderr)
+		return unwritten(ctx, err)
+	}
+	d.report = newReport(c)
+	format := env.Format
+	env.Format = "" // the steps print no results of their own
+	err = d.run(ctx)
+	env.Format = format
+	return d.report.end(ctx, env, err)
+}
+
+// unwritten says in the error of a check that nothing was written.
+func unwritten(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	e := cli.Classify(ctx, err)
+	return e.WithHint("%s", strings.TrimSpace(e.Hint+"\nnothing was changed"))
+}
+
+// deploy is one run of apply.
+type deploy struct {
+	*comparison
+	options   applyOptions
+	env       *cli.Env
+	report    *report
+	publishes bool // the services file is to be signed
+}
+
+// check runs the guards of all steps, and makes sure of the keys and rights that they need.
+func (d *deploy) check(ctx context.Context, env *cli.Env) error {
+	o := d.options
+	signer, err := o.write.Agent(env)
+	if err != nil {
+		return err
+	}
+	if err := d.comparePolicy(ctx, env, o.ApplyOptions); err != nil {
+		return err
+	}
+	may := rights{env: env, next: d.policy.Next(env), write: o.write}
+	d.mayDefer = func(prefixes ...string) bool { return may.bringsRead(ctx, prefixes) }
+	d.agentRule = d.policy == nil && !env.IsRemote() && o.write.Key == ""
+	if err := d.compareServices(ctx, env, o.Overwrite); err != nil {
+		return err
+	}
+	if err := d.compareValues(ctx, writer.SessionOf(env, signer), nil); err != nil {
+		return err
+	}
+	if err := cmp.Or(slices.Concat(d.outdated, d.refusals)...); err != nil {
+		return err
+	}
+	if err := d.checkAdminKey(ctx, env); err != nil {
+		return err
+	}
+	var paths []string
+	for _, v := range d.values {
+		paths = append(paths, v.Paths...)
+	}
+	if d.publishes && !d.agentRule {
+		paths = append(paths, d.services.Paths...)
+	}
+	if err := may.checkWrite(ctx, paths, d.policyDiffers()); err != nil {
+		return err
+	}
+	if !d.policyDiffers() {
+		return nil
+	}
+	return d.policy.CheckLosses(ctx, env)
+}
+
+// checkAdminKey fails if something has to be signed, and the key is missing. With the key, hosts that have refused the services file in
+// force try it again, as after `services apply`.
+func (d *deploy) checkAdminKey(ctx context.Context, env *cli.Env) error {
+	needed := d.policyDiffers() || d.servicesDiffer()
+	refused := d.services != nil && d.services.Refused
+	if !needed && !refused {
+		return nil
+	}
+	_, err := signing.LoadAdmin(ctx, env, d.options.AdminKey)
+	d.publishes = d.servicesDiffer() || (refused && err == nil)
+	if err == nil || !needed {
+		return nil
+	}
+	e := cli.Classify(ctx, err)
+	part := partServices
+	if d.policyDiffers() {
+		part = partPolicy
+	}
+	return api.Errorf(e.Code, "a change of the %s needs the admin key: %w", part, err).WithHint("%s", e.Hint)
+}
+
+// run takes the steps. The policy comes first, because it brings the rights and groups for the rest. Values precede the services, whose
+// trial needs them. Parts that are stored already are awaited last: hosts may refuse them until another part has repaired the cause.
+func (d *deploy) run(ctx context.Context) error {
+	if d.policyDiffers() {
+		if err := d.putPolicy(ctx, d.policy.Begin); err != nil {
+			return err
+		}
+	}
+	changed := slices.DeleteFunc(slices.Clone(d.values), func(v values) bool { return !v.differ() })
+	if err := d.putValues(ctx, changed, d.services.Replaces); err != nil {
+		return err
+	}
+	if err := d.putServices(ctx); err != nil {
+		return err
+	}
+	if d.policy.Unfinished() {
+		if err := d.putPolicy(ctx, d.policy.Finish); err != nil {
+			return err
+		}
+		d.report.policy.State = applied
+	}
+	open := slices.DeleteFunc(slices.Clone(d.values), func(v values) bool { return d.report.values[v.directory].State == applied })
+	if err := d.putValues(ctx, open, func(string) bool { return false }); err != nil {
+		return err
+	}
+	if d.policy == nil || d.policy.Differs {
+		return nil
+	}
+	return d.report.policy.awaited(d.awaitPolicy(ctx))
+}
+
+func (d *deploy) putPolicy(ctx context.Context, sign func(context.Context, *cli.Env) error) error {
+	if err := sign(ctx, d.env); err != nil {
+		return err
+	}
+	line := d.report.policy
+	line.wrote()
+	err := line.awaited(d.awaitPolicy(ctx))
+	if err == nil && d.policy.Unfinished() {
+		line.State = partly
+	}
+	return err
+}
+
+func (d *deploy) awaitPolicy(ctx context.Context) error {
+	return d.policy.Await(ctx, d.env, d.options.write.Wait == "connected")
+}
+
+func (d *deploy) putServices(ctx context.Context) error {
+	if d.services == nil {
+		return nil
+	}
+	o, line := d.options, d.report.services
+	if d.publishes {
+		if err := d.services.Publish(ctx, d.env, o.write, o.AdminKey, o.Overwrite); err != nil {
+			return err
+		}
+		line.wrote()
+	}
+	return line.awaited(d.services.Await(ctx, d.env, o.write))
+}
+
+// putValues imports directories, and only then waits for them: the files of one may need those of another. A refusal does not end the
+// run where judgedAgain reports that other commands are about to judge the prefix.
+func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(prefix string) bool) error {
+	writers, imports := make([]*writer.Writer, len(all)), make([]*importer.Importer, len(all))
+	for n, v := range all {
+		w, err := writer.New(ctx, d.env, d.options.write)
+		if err != nil {
+			return err
+		}
+		w.Continued = n < len(all)-1
+		i, err := w.NewImporter(v.Prefix, v.options, v.Dir)
+		if err != nil {
+			return err
+		}
+		defer i.Close()
+		writers[n], imports[n] = w, i
+		if err := d.copyValues(ctx, v, w, i); err != nil {
+			return inDirectory(v.directory, err)
+		}
+	}
+	for n, v := range all {
+		err := d.report.values[v.directory].awaited(writers[n].AwaitImport(ctx, imports[n]))
+		if api.CodeOf(err) == api.CodeReplicas && judgedAgain(v.Prefix) {
+			d.env.Note("%s is not in force yet; its services change next, and then the hosts are asked again", v.Prefix)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *deploy) copyValues(ctx context.Context, v values, w *writer.Writer, i *importer.Importer) error {
+	if v.deferred {
+		d.awaitArrival(ctx, v, w)
+	}
+	files, err := v.open()
+	if err != nil {
+		return err
+	}
+	defer files.Close() //nolint:errcheck // read only
+	err = i.Copy(ctx, importer.Directory(files, false))
+	if err != nil || w.Written > 0 {
+		err = i.Finish(err)
+	}
+	line := d.report.values[v.directory]
+	if w.Written > 0 {
+		line.wrote()
+	} else if err == nil && line.State == notApplied {
+		line.State = unchanged
+	}
+	if w.Written > 0 && err != nil {
+		line.State = partly
+	}
+	return err
+}
+
+// arrivalPoll is the pause between two looks for values that are on their way.
+const arrivalPoll = 100 * time.Millisecond
+
+// awaitArrival gives the agent time to fetch the values that the new policy lets it read. The import fails if some are still missing.
+func (d *deploy) awaitArrival(ctx context.Context, v values, w *writer.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, w.CatchUpTime())
+	defer cancel()
+	for _, prefix := range v.subtrees() {
+		for d.env.CheckArrived(ctx, prefix) != nil {
+			if !pause.For(ctx, arrivalPoll) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package deploycmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"syncagent/agent/api"
+	"syncagent/agent/importer"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/cmd/syncagent/internal/servicesedit"
+)
+
+// The parts of a deploy file, as the output names them.
+const (
+	partPolicy   = "policy"
+	partServices = "services"
+	partValues   = "values"
+)
+
+// comparison is what a deploy file would change. Call its methods comparePolicy, compareServices and compareValues in this order.
+type comparison struct {
+	*file
+	policy   *policyedit.Plan   // nil: the file names none
+	services *servicesedit.Plan // likewise
+	values   []values
+
+	// mayDefer reports whether the new policy brings a right to read some prefixes that the caller lacks now. Then they are compared
+	// once it is in force. It is nil for a plan, which has to fail.
+	mayDefer func(prefixes ...string) bool
+
+	agentRule bool // the agent's host signs the writes, and no policy file would miss a rule that lets it publish the services
+
+	outdated []error // parts that would undo changes which they have not seen
+	refusals []error // why apply would fail otherwise
+}
+
+// values is the comparison of one directory.
+type values struct {
+	*directory
+	importer.Rehearsal
+	deferred bool // the store could not be read, so all files count as new
+}
+
+func (v values) differ() bool { return v.deferred || len(v.Paths) > 0 }
+
+func newComparison(name string) (*comparison, error) {
+	f, err := readFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return &comparison{file: f}, f.checkApart()
+}
+
+func (c *comparison) policyDiffers() bool  { return c.policy != nil && c.policy.Differs }
+func (c *comparison) servicesDiffer() bool { return c.services != nil && c.services.Differs }
+
+func (c *comparison) defers(prefixes ...string) bool {
+	return c.mayDefer != nil && c.policyDiffers() && c.mayDefer(prefixes...)
+}
+
+func (c *comparison) note(outdated, refusal error) {
+	if outdated != nil {
+		c.outdated = append(c.outdated, outdated)
+	}
+	if refusal != nil {
+		c.refusals = append(c.refusals, refusal)
+	}
+}
+
+func (c *comparison) comparePolicy(ctx context.Context, env *cli.Env, o policyedit.ApplyOptions) (err error) {
+	if c.Policy == "" {
+		return nil
+	}
+	if _, err := env.Policy(ctx); err != nil { // the first policy comes from `init` or `acl apply`
+		return err
+	}
+	c.policy, err = policyedit.NewPlan(ctx, env, c.Policy, o, c.Services != "")
+	if err != nil {
+		return err
+	}
+	c.note(c.policy.Outdated, c.policy.Refusal)
+	return nil
+}
+
+func (c *comparison) compareServices(ctx context.Context, env *cli.Env, overwrite bool) (err error) {
+	if c.Services == "" {
+		return nil
+	}
+	run := servicesedit.Run{Policy: c.policy, Supplied: c.prefixes(), Unseen: c.defers(api.ServicesPrefix), AgentRule: c.agentRule}
+	c.services, err = servicesedit.NewPlan(ctx, env, c.Services, run)
+	if err != nil {
+		return needsRead(err, api.ServicesPrefix)
+	}
+	if !overwrite {
+		c.note(c.services.Outdated, nil)
+	}
+	if c.policy != nil && len(c.services.Rules) > 0 { // `services apply` would add them, and the next run would find the policy file outdated
+		c.note(nil, api.Errorf(api.CodePrecondition, "%s", cli.Listed(c.Services+" needs rules that "+c.Policy+" lacks", c.services.Rules)).
+			WithHint("add them to %s", c.Policy))
+	}
+	return nil
+}
+
+// compareValues rehearses the imports. The differ may be nil.
+func (c *comparison) compareValues(ctx context.Context, s importer.Session, differ importer.Differ) error {
+	for _, d := range c.Directories {
+		v := values{directory: d}
+		err := v.rehearse(ctx, s, differ)
+		if api.CodeOf(err) == api.CodeDenied && c.defers(d.subtrees()...) {
+			v.deferred = true
+			err = v.rehearse(ctx, s, differ)
+		}
+		if err != nil {
+			return d.needsRead(inDirectory(d, err))
+		}
+		c.values = append(c.values, v)
+		c.note(nil, inDirectory(d, v.Refusal))
+	}
+	return nil
+}
+
+func (v *values) rehearse(ctx context.Context, s importer.Session, differ importer.Differ) error {
+	files, err := v.open()
+	if err != nil {
+		return err
+	}
+	defer files.Close() //nolint:errcheck // read only
+	o := v.options
+	o.Differ = differ
+	v.Rehearsal, err = importer.Rehearse(ctx, s, v.Prefix, o, files, v.Dir, v.deferred)
+	return err
+}
+
+// asSettings rewrites the flags in the hints of an import as the settings of a directory.
+var asSettings = strings.NewReplacer("add --follow-links", "set follow_links: true", "add --make-private", "set make_private: true")
+
+// inDirectory says in an error which directory it is about. It returns nil for nil.
+func inDirectory(d *directory, err error) error {
+	if err == nil || api.CodeOf(err) == api.CodeCanceled {
+		return err
+	}
+	e := *api.ErrorOf(err)
+	e.Message = d.Dir + ": " + e.Message
+	e.Hint = asSettings.Replace(e.Hint)
+	return &e
+}
+
+// needsRead is the function of that name for the subtrees of a directory.
+func (d *directory) needsRead(err error) error {
+	err = needsRead(err, d.subtrees()...)
+	only, _ := d.selection.Bounds()
+	if api.CodeOf(err) != api.CodeDenied || len(d.Include) == 0 || len(only) > 0 {
+		return err
+	}
+	e := api.ErrorOf(err)
+	return e.WithHint("%s\na pattern of include that begins with a slash and a name, such as /conf.d, needs the rule only for that subtree", e.Hint)
+}
+
+// needsRead names the missing rules in the error of a comparison that was denied. Any other error stays as it is.
+func needsRead(err error, prefixes ...string) error {
+	if api.CodeOf(err) != api.CodeDenied {
+		return err
+	}
+	var rules []string
+	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
+		rules = append(rules, "`NAME "+prefix+" read`")
+	}
+	return api.ErrorOf(err).WithHint("to compare this part, the caller and the host of its agent need the rule %s", strings.Join(rules, " and "))
+}

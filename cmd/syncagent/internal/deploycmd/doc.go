@@ -1,0 +1,6 @@
+// Package deploycmd has the commands plan and apply, which bring a fleet to the state that a repository describes.
+//
+// Both begin with the same comparison (compare.go), which writes nothing. The packages policyedit, servicesedit and importer do the work
+// of each part, with the guards of `acl apply`, `services apply` and `import`. This package only knows their order (apply.go).
+// Apply blocks until the hosts have confirmed each step.
+package deploycmd

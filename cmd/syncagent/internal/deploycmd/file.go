@@ -1,0 +1,205 @@
+package deploycmd
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"syncagent/agent/api"
+	"syncagent/agent/convert"
+	"syncagent/agent/importer"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/filter"
+	"syncagent/internal/lazyregexp"
+	"syncagent/internal/record"
+)
+
+// Limits of a deploy file.
+const (
+	maxFileBytes   = 256 << 10
+	maxDirectories = 256
+)
+
+// file is a deploy file. After readFile, its names of files and directories lead there from the working directory.
+type file struct {
+	Policy      string       `yaml:"policy"`
+	Services    string       `yaml:"services"`
+	Directories []*directory `yaml:"directories"`
+
+	name string
+}
+
+// directory is one `import --delete`.
+type directory struct {
+	Dir         string   `yaml:"dir"`
+	Prefix      string   `yaml:"prefix"`
+	Include     []string `yaml:"include"`
+	Exclude     []string `yaml:"exclude"`
+	Mode        string   `yaml:"mode"`
+	FollowLinks bool     `yaml:"follow_links"`
+	MakePrivate bool     `yaml:"make_private"`
+	Yes         bool     `yaml:"yes"`
+
+	options   importer.Options
+	selection *filter.Filter
+}
+
+const fileHint = "the file has policy, services and directories; a directory has dir, prefix, include, exclude, mode, follow_links, make_private and yes"
+
+// goTypes matches where the parser names our types.
+var goTypes = lazyregexp.New(` (in type|into) \S*deploycmd\.\w+`)
+
+func readFile(name string) (*file, error) {
+	text, err := cli.ReadFile("deploy file", name, maxFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	f := &file{name: name}
+	if err := cmp.Or(f.decode(text), f.complete()); err != nil {
+		return nil, api.Errorf(api.CodeBadConfig, "%s: %s", name, goTypes().ReplaceAllString(err.Error(), "")).WithHint(fileHint)
+	}
+	return f, nil
+}
+
+func (f *file) decode(text []byte) error {
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	d.KnownFields(true)
+	err := d.Decode(f)
+	if wrong, ok := errors.AsType[*yaml.TypeError](err); ok {
+		return errors.New(strings.Join(wrong.Errors, "; "))
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if !errors.Is(d.Decode(&yaml.Node{}), io.EOF) {
+		return errors.New("it has more than one document")
+	}
+	return nil
+}
+
+// complete checks the decoded file.
+func (f *file) complete() error {
+	switch {
+	case f.Policy == "" && f.Services == "" && len(f.Directories) == 0:
+		return errors.New("it names no policy, services file or directory")
+	case len(f.Directories) > maxDirectories:
+		return fmt.Errorf("%d directories, the limit is %d", len(f.Directories), maxDirectories)
+	}
+	f.Policy, f.Services = f.beside(f.Policy), f.beside(f.Services)
+	for n, d := range f.Directories {
+		if d == nil || d.Dir == "" || d.Prefix == "" {
+			return fmt.Errorf("directories[%d] needs dir and prefix", n)
+		}
+		d.Dir = f.beside(d.Dir)
+		if err := d.complete(); err != nil {
+			return fmt.Errorf("directories[%d]: %w", n, err)
+		}
+	}
+	return nil
+}
+
+// beside resolves a name of the file from the file's own directory. The result is never -, which would mean standard input.
+func (f *file) beside(name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	name = filepath.Join(filepath.Dir(f.name), name)
+	if name == "-" {
+		return "./-"
+	}
+	return name
+}
+
+func (d *directory) complete() (err error) {
+	d.Prefix, err = record.CleanPrefix(d.Prefix)
+	if err != nil {
+		return err
+	}
+	if record.Reserved(d.Prefix) || record.Covers(path.Dir(api.ServicesPrefix), d.Prefix) {
+		return fmt.Errorf("the prefix %s belongs to syncagent", d.Prefix)
+	}
+	d.selection, err = filter.New(d.Include, d.Exclude, d.Prefix, d.Dir)
+	if err != nil {
+		return err
+	}
+	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, MakePrivate: d.MakePrivate, FollowLinks: d.FollowLinks}
+	d.options.Mode, err = writer.ParseMode("mode", d.Mode)
+	return err
+}
+
+func (f *file) prefixes() (all []string) {
+	for _, d := range f.Directories {
+		all = append(all, d.Prefix)
+	}
+	return all
+}
+
+func (d *directory) open() (convert.Dir, error) {
+	files, err := convert.OpenDir(d.Dir, d.FollowLinks)
+	if err != nil {
+		return files, cli.ReadFailure("directory", d.Dir, err)
+	}
+	return files, nil
+}
+
+// owns reports whether the import of the directory writes or deletes a path.
+func (d *directory) owns(at string) bool {
+	return at != d.Prefix && record.Covers(d.Prefix, at) && d.selection.Takes(record.Relative(d.Prefix, at))
+}
+
+// subtrees returns the prefixes that a comparison has to read.
+func (d *directory) subtrees() (prefixes []string) {
+	only, _ := d.selection.Bounds()
+	for _, name := range only {
+		prefixes = append(prefixes, record.Join(d.Prefix, name))
+	}
+	if len(prefixes) == 0 {
+		return []string{d.Prefix}
+	}
+	return prefixes
+}
+
+// checkApart refuses directories of which one would delete or overwrite the values of another, in every run.
+func (f *file) checkApart() error {
+	for _, d := range f.Directories {
+		var rivals []*directory
+		for _, other := range f.Directories {
+			if other != d && record.Overlap(d.Prefix, other.Prefix) {
+				rivals = append(rivals, other)
+			}
+		}
+		if len(rivals) == 0 {
+			continue
+		}
+		if err := f.checkOwnFiles(d, rivals); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *file) checkOwnFiles(d *directory, rivals []*directory) error {
+	files, err := d.open()
+	if err != nil {
+		return err
+	}
+	defer files.Close() //nolint:errcheck // read only
+	return files.Within(d.selection).Names(func(v *convert.Value) error {
+		at := record.Join(d.Prefix, v.Name)
+		for _, rival := range rivals {
+			if d.owns(at) && filter.LeftOut(v.Name) == "" && rival.owns(at) {
+				return api.Errorf(api.CodeBadConfig, "%s: %s comes from %s, and the directory %s would delete or overwrite it", f.name, at, d.Dir, rival.Dir).
+					WithHint("leave it out of one of them with exclude")
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,238 @@
+package servicesedit
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"syncagent/agent/api"
+	"syncagent/agent/services"
+	"syncagent/agent/services/unit"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/record"
+	"syncagent/sync/spec"
+)
+
+// Plan is what a services file would change, as one part of a run that may change the policy and values first.
+type Plan struct {
+	Differs  bool     // the store has another file
+	Refused  bool     // hosts have refused the stored file; publishing it again lets them try once more
+	Changes  []Change // from what the hosts run
+	Reloads  []string // the hosts on which commands would run
+	Paths    []string // that publishing writes
+	Rules    []string // that the policy lacks; publishing adds them
+	Outdated error    // the file would undo changes that it has not seen
+
+	run      Run
+	compared *comparison
+	versions map[string]string      // of the stored copies
+	replaced []*services.Definition // running services whose commands will no longer judge their values
+	sent     *delivery              // nil until Publish
+}
+
+// Change is what happens to one entry of a group.
+type Change struct {
+	Group    string    `json:"group"`
+	Verb     string    `json:"change"` // add, change or remove
+	Service  string    `json:"service"`
+	Settings []Setting `json:"settings"`
+}
+
+// Setting is a setting of an entry that changes. An empty text means that the entry leaves it out.
+type Setting struct {
+	Name string `json:"name"`
+	Old  string `json:"old"`
+	New  string `json:"new"`
+}
+
+// Run describes the other parts of a run.
+type Run struct {
+	Policy    *policyedit.Plan // nil: it has no policy file
+	Supplied  []string         // the prefixes that get their values first
+	Unseen    bool             // the caller may read the file in force only under the new policy
+	AgentRule bool             // the policy may get a rule by which the agent's host publishes the file
+}
+
+// NewPlan compares a file with the one in force.
+func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, error) {
+	next := run.Policy.Next(env)
+	versions, err := services.AskVersions(ctx, env.Services())
+	if err != nil && (!run.Unseen || api.CodeOf(err) != api.CodeDenied) {
+		return nil, cannotCompare(err, true)
+	}
+	c, err := compare(ctx, env, name, next, run.AgentRule)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{run: run, compared: c, versions: versions, Differs: !c.isPublished() && len(c.groups) > 0, Refused: c.running.refused}
+	p.Reloads = reloads(c.running, c.policy, &c.file)
+	newPolicy := run.Policy != nil && run.Policy.Differs // it may take away what the services need
+	if !p.Differs && !p.Refused && !newPolicy {
+		return p, nil
+	}
+	if p.Differs {
+		if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
+			return nil, err
+		}
+	}
+	p.Rules, p.Outdated = c.rules, c.refuseOutdated()
+	quiet := env.Aside(env.Stderr)
+	quiet.Quiet = true // Changes says more than the notes
+	c.warn(ctx, quiet, next, run.Supplied)
+	for _, group := range c.groups {
+		p.Paths = append(p.Paths, services.PathOf(group))
+		for _, running := range c.running.of(group) {
+			before, _ := running.File() // after an error the hosts run none of them
+			for _, e := range editsOf(before.Of(group), c.file.Of(group)) {
+				p.add(group, e)
+			}
+		}
+	}
+	return p, nil
+}
+
+func (p *Plan) add(group string, e edit) {
+	c := Change{Group: group, Settings: settingsOf(e)}
+	switch {
+	case e.title() == "":
+		return
+	case e.old == nil:
+		c.Verb, c.Service = "add", e.next.String()
+	case e.next == nil:
+		c.Verb, c.Service = "remove", e.old.String()
+	default:
+		c.Verb, c.Service = "change", e.next.String()
+	}
+	judges := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == "check" || s.Name == "probe" })
+	if e.old != nil && (judges || e.changesFiles()) {
+		p.replaced = append(p.replaced, e.old)
+	}
+	listed := slices.ContainsFunc(p.Changes, func(other Change) bool { // hosts that run different files have edits in common
+		return other.Group == group && other.Service == c.Service && slices.Equal(other.Settings, c.Settings)
+	})
+	if !listed {
+		p.Changes = append(p.Changes, c)
+	}
+}
+
+// settingsOf returns the settings that an edit changes, sets or removes.
+func settingsOf(e edit) (all []Setting) {
+	old, next := textsOf(e.old), textsOf(e.next)
+	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(next))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if old[name] != next[name] {
+			all = append(all, Setting{name, old[name], next[name]})
+		}
+	}
+	return all
+}
+
+// textsOf returns the settings of an entry by their keys in the file. The definition may be nil.
+func textsOf(d *services.Definition) map[string]string {
+	if d == nil {
+		return nil
+	}
+	texts := map[string]string{"name": d.Name, "prefix": d.From, "dir": d.To}
+	if d.Kind == unit.Render {
+		texts = map[string]string{"name": d.Name, "source": d.From, "destination": d.To}
+	}
+	for flag, text := range d.Flags {
+		texts[strings.ReplaceAll(flag, "-", "_")] = text
+	}
+	return texts
+}
+
+// changesFiles reports whether an edit may change a file, or the command that loads it.
+func (e edit) changesFiles() bool {
+	quiet := map[string]bool{"name": true}
+	for _, s := range spec.Settings(&spec.Mirror{}) {
+		quiet[s.Key] = quiet[s.Key] || s.Tag.Get("quiet") == "true"
+	}
+	return slices.ContainsFunc(settingsOf(e), func(s Setting) bool { return !quiet[s.Name] })
+}
+
+// reloads reports whether the trial of an edit runs the command of its service.
+func (e edit) reloads() bool {
+	texts := textsOf(e.next)
+	return texts["on_change"]+texts["triggers_dir"] != "" && e.changesFiles()
+}
+
+// Reloads returns the hosts on which commands would run because the policy of which next tells moves them between groups.
+func Reloads(ctx context.Context, env *cli.Env, next policyedit.Policies) ([]string, error) {
+	if _, err := services.AskVersions(ctx, env.Services()); err != nil {
+		return nil, err
+	}
+	_, running, err := askPresent(ctx, env.Aside(io.Discard))
+	if err != nil {
+		return nil, err
+	}
+	policy, err := next.Policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	file, _ := running.accepted().File() // after an error the hosts run none of them
+	return reloads(running, policy, &file), nil
+}
+
+// reloads returns the hosts that would run the commands of a service if they got a file under a policy.
+func reloads(running runningFiles, policy *cli.Policy, file *services.File) (names []string) {
+	present := map[record.PublicKey]services.Host{}
+	for _, h := range running.hosts {
+		present[h.Key] = h
+	}
+	old, next := signedRoles{}, rolesOf(file)
+	for _, h := range services.HostsOf(policy) {
+		edits := editsOf(old.of(running.on(h), present[h.Key]).services, next.of(h).services)
+		if slices.ContainsFunc(edits, edit.reloads) && !running.apart[h.Key.String()] {
+			names = append(names, h.Alias)
+		}
+	}
+	return names
+}
+
+// Replaces reports whether the file removes a running service that uses values below a prefix, or changes how it judges them.
+// The plan may be nil.
+func (p *Plan) Replaces(prefix string) bool {
+	return p != nil && slices.ContainsFunc(p.replaced, func(d *services.Definition) bool { return uses(d, prefix) })
+}
+
+// uses reports whether a service may read values below a prefix, on any host.
+func uses(d *services.Definition, prefix string) bool {
+	return slices.ContainsFunc(needsOf(d), func(n need) bool {
+		above, _, _ := strings.Cut(n.path, "/"+services.Self)
+		return record.Overlap(cmp.Or(above, "/"), prefix)
+	})
+}
+
+// Publish publishes the file as Apply does, under the policy that is in force by then. Await follows.
+func (p *Plan) Publish(ctx context.Context, env *cli.Env, write writer.Options, adminKey string, overwrite bool) error {
+	o := Options{key: write.Key, wait: write.Wait, adminKey: adminKey, Overwrite: overwrite, noAgentRule: !p.run.AgentRule}
+	sent, err := send(ctx, env, p.compared.name, o)
+	if err == nil {
+		p.sent = &sent
+	}
+	return err
+}
+
+// Await returns when the hosts run the file. Without Publish, that is the one which NewPlan has found in the store.
+func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) error {
+	if p.sent != nil {
+		return p.sent.await(ctx, env)
+	}
+	c := p.compared
+	if c.before.newest == nil {
+		return nil
+	}
+	w, err := Options{key: write.Key, wait: write.Wait}.writer(ctx, env)
+	if err != nil {
+		return err
+	}
+	found := openedFile{Signed: *c.before.newest, groups: c.groups, versions: p.versions}
+	return found.expectedBy(w).await(ctx, env)
+}
