@@ -86,6 +86,8 @@ if [ -d /run/systemd/system ]; then
 fi'
 # Without the job mode, the restart of a service would start an agent that the operator has stopped.
 restart='if [ -d /run/systemd/system ]; then systemctl try-restart --job-mode=ignore-requirements syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" syncagent-services.service || true; fi'
+# After the restart: until then, a follower of 0.9.0 may run, which needs the files of that release. The agent has an alarm for a failure.
+convert='syncagent services convert --quiet || true'
 # The services that were enabled are written down, and enabled again when the package is installed again. Stopped ones stay stopped.
 before_remove='if [ -d /run/systemd/system ]; then
 	for link in /etc/systemd/system/*.wants/syncagent*; do
@@ -138,13 +140,18 @@ END
 	script() { printf '#!/bin/sh\nset -e\n%s\n' "$2" >"$root/DEBIAN/$1" && chmod 755 "$root/DEBIAN/$1"; }
 	script postinst "[ \"\$1\" = configure ] || exit 0
 $after_install
-[ -z \"\$2\" ] || { $restart; }"
-	script prerm "[ \"\$1\" = remove ] || exit 0
+[ -z \"\$2\" ] || { $restart; }
+$convert"
+	# An older package may not read YAML. If it does, it converts the files again.
+	script prerm "if [ \"\$1\" = upgrade ] && dpkg --compare-versions \"\$2\" lt '$version'; then syncagent services convert --back --quiet || true; fi
+[ \"\$1\" = remove ] || exit 0
 $before_remove"
 	# Identity, admin key and data are the operator's: they stay, even when the package is purged.
 	script postrm "$after_remove
 if [ \"\$1\" = purge ]; then
 	rm -f /etc/syncagent/syncagent.yaml /etc/syncagent/enabled /etc/syncagent/stopped /etc/syncagent/mirror-*.env /etc/syncagent/render-*.env
+	rm -f /etc/syncagent/services/mirror-* /etc/syncagent/services/render-* /etc/syncagent/services/.lock
+	rmdir /etc/syncagent/services 2>/dev/null || true
 	$name_secrets
 fi"
 	find "$root" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
@@ -177,6 +184,8 @@ if [ \$1 -eq 0 ]; then $before_remove; fi
 %postun
 $after_remove
 if [ \$1 -ge 1 ]; then $restart; else $name_secrets; fi
+%posttrans
+$convert
 %files
 %defattr(-,root,root)
 %dir /etc/syncagent

@@ -58,12 +58,9 @@ func (k *check) entry(e spec.Entry, name string) {
 	}
 }
 
-// forServices checks an entry of the services file, which has no directory at which a relative path could start.
+// forServices checks an entry of a service, which has no directory at which a relative path could start.
 func (k *check) forServices(e spec.Entry, name string) {
 	for _, s := range spec.Settings(e) {
-		if why := s.Tag.Get("no_service"); why != "" && s.Text() != "" {
-			k.add(name+"."+s.Key, "%s", why)
-		}
 		if s.Tag.Get("path") == "true" && s.Text() != "" && !filepath.IsAbs(s.Text()) {
 			k.add(name+"."+s.Key, "want a path that begins with /")
 		}

@@ -33,6 +33,8 @@ func (c *Config) checkDir(k *check, key, dir string) {
 		k.add(key+".dir", "%s and data_dir overlap", dir)
 	} else if c.File != "" && below(filepath.Dir(c.File), dir) {
 		k.add(key+".dir", "%s holds the configuration and the identity", dir)
+	} else if below(dir, ServicesDir) {
+		k.add(key+".dir", "%s has the settings of services, so that the store could say what is run here", dir)
 	}
 }
 
@@ -55,6 +57,9 @@ func (c *Config) checkOverlap(k *check, i int, others *mirror.Dirs) {
 // OwnFiles lists the files and folders of the agent's own that no mirror may hold, or lie in.
 func (c *Config) OwnFiles() []string {
 	own := []string{c.DataDir, c.File, c.IdentityFile(), c.AdminKeyFile(), c.InvitationFile(), c.InvitationPath, c.API.Socket}
+	if c.File == SystemFile {
+		own = append(own, ServicesDir)
+	}
 	return slices.DeleteFunc(own, func(path string) bool { return path == "" })
 }
 

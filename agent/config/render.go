@@ -75,7 +75,11 @@ func (s setting) yaml() string {
 				}
 				section, key, lead = head, rest, "      "
 			}
-			out += lead + key + ": " + of.text() + "\n"
+			text := of.text()
+			if of.tag.Get("is") == "command" && of.value.Len() == 1 { // as people write a line for the shell
+				text = yamlQuote(of.value.Index(0).String())
+			}
+			out += lead + key + ": " + text + "\n"
 			lead = "    "
 		}
 	}

@@ -23,7 +23,7 @@ func TestRulesByOrigin(t *testing.T) {
 		{"mode: push, waves: [1, all]", warns, warns},
 		{"mode: both, drift: keep", warns, warns},
 		{"share_output: true", warns, warns},
-		{"paused: true", ok, fails},
+		{"paused: true", ok, ok},
 		{"triggers_dir: triggers", ok, fails},
 		{"owner: nobody-has-this-name", fails, ok},
 		{"rollback: true", fails, fails},

@@ -35,6 +35,9 @@ func (c *Config) Taken(file string) string {
 	if c.File != "" && filepath.Dir(file) == filepath.Dir(c.File) {
 		return "lies beside the configuration and the identity"
 	}
+	if below(file, ServicesDir) {
+		return "lies among the settings of services, so that the store could say what is run here"
+	}
 	for i := range c.Mirrors {
 		if dir := c.Mirrors[i].TriggersDir; dir != "" && below(file, dir) {
 			return fmt.Sprintf("lies in mirrors[%d].triggers_dir, so that the store could say what is run here", i)

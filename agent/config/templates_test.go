@@ -13,7 +13,7 @@ templates:
   - {name: twice, source: /t, destination: /etc/app/a}
   - {source: /t, destination: /etc/app/../app/a}
   - {destination: /var/lib/syncagent/x}
-  - {source: t, from_store: true, destination: /x, functions: jinja, prefix: a, rollback: true, splay: 1s}
+  - {source: t, from_store: true, destination: /, functions: jinja, prefix: a, rollback: true, splay: 1s}
   - {source: /s, destination: /srv/triggers/x}
   - {source: /s, destination: /s}
   - {source: /s, destination: /etc/syncagent/policy.txt, file_mode: 416}

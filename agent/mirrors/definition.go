@@ -27,7 +27,8 @@ type definer struct {
 // environment, and whether it was written as a flag or as a setting.
 func definingSettings(mc *config.MirrorConfig, s *Setup) []string {
 	line := func(kind string, words []string) string { return kind + "\x00" + strings.Join(words, "\x00") }
-	settings := []string{line("waves", mc.Waves), line("check", s.argv(mc.Check)), line("on_change", s.argv(mc.OnChange)), line("probe", s.argv(mc.Probe))}
+	byShell := (&Setup{Shell: true}).argv // as a service runs them
+	settings := []string{line("waves", mc.Waves), line("check", byShell(mc.Check)), line("on_change", byShell(mc.OnChange)), line("probe", byShell(mc.Probe))}
 	for _, t := range s.Triggers {
 		argv := t.Args
 		if len(argv) == 0 {

@@ -163,6 +163,10 @@ func hangsBelow(dir string, hung map[string]bool) bool {
 
 // runUnlessHung is Run, but does not wait for a mirror that hangs after the end of ctx.
 func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
+	if one.paused { // a service, which only reports
+		<-ctx.Done()
+		return nil
+	}
 	one.paths.Store(disk)
 	ended := make(chan error, 1)
 	go func() { ended <- one.Run(ctx) }()

@@ -19,6 +19,7 @@ import (
 	"syncagent/internal/shell"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
 	"syncagent/sync/wave"
@@ -91,7 +92,7 @@ type Setup struct {
 	Unread   string         // why there may be more triggers, which cannot be read; empty: there are none
 	Round    *trigger.Round // of all mirrors of the process; nil: there is only this one
 	Log      *slog.Logger
-	Shell    bool // the settings are flags: check, on_change and probe are a line for the shell each
+	Shell    bool // it is not the agent's: its journal knows check, on_change and probe as a line for the shell each
 	Once     bool // nothing is remembered of the values of a template
 	// Amend adds to each status what the mirror cannot know about its commands. Other hosts get the error of that status as the reason
 	// why a file is not in place. It may be nil.
@@ -106,10 +107,13 @@ type Setup struct {
 	Poll time.Duration
 	// WarnOnce is that of mirror.Options. Set it only for a mirror that runs once, and whose source is the agent of this host.
 	WarnOnce func(warning string)
+
+	variables []string // of its commands
 }
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
 func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
+	s.variables = spec.Variables(mc)
 	one, o, err := build(mc, s, "mirror")
 	if err != nil {
 		return nil, err
@@ -130,6 +134,7 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 
 // NewTemplate is New for a template that is rendered to a file.
 func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s Setup) (*Mirror, error) {
+	s.variables = spec.Variables(tc)
 	kind, rendering := "template", templateOptions(tc, file)
 	if s.Shell {
 		kind = "render" // as the journals of syncagent render have it
@@ -273,6 +278,9 @@ func describeStopped(paths []string) string {
 	}
 	return fmt.Sprintf("%s and %d more values are stopped", paths[0], len(paths)-1)
 }
+
+// Filled is that of mirror.Mirror. Nobody has to wait for the files of a paused mirror.
+func (one *Mirror) Filled() bool { return one.paused || one.Mirror.Filled() }
 
 // runs reports whether a mirror of the configuration is started.
 func (one *Mirror) runs() bool { return !one.paused && !one.hung && one.closed == "" }

@@ -47,7 +47,11 @@ func (s *services) stopped() (all []*apiv1.StoppedMirror) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.list {
-		if one.End.Time.IsZero() {
+		end := one.End
+		if end.Time.IsZero() && one.word() == statePaused { // nothing says how far it had come
+			end = serviceEnd{Time: one.identified, FilesBehind: true}
+		}
+		if end.Time.IsZero() {
 			continue
 		}
 		prefixes := one.Uses
@@ -55,7 +59,7 @@ func (s *services) stopped() (all []*apiv1.StoppedMirror) {
 			prefixes = []string{cmp.Or(one.singleValue(), one.scope())}
 		}
 		for _, prefix := range prefixes {
-			all = append(all, one.End.message(prefix))
+			all = append(all, end.message(prefix))
 		}
 	}
 	return all

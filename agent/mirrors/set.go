@@ -73,6 +73,7 @@ type Set struct {
 	round      *trigger.Round
 	replaced   pause.Signal // there is a next group
 	stateDir   string
+	ofSystem   bool // the agent has the configuration of the system, so the services of this host are its own
 	disk       paths
 	name       hostName
 	otherNames []string    // see namesOfHost
@@ -97,6 +98,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.otherNames, s.blinding = namesOfHost(c), []byte(rand.Text())
+	s.ofSystem = c.File == config.SystemFile
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
 	s.waves.locks = s.openLocks(filepath.Join(c.DataDir, "locks.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
@@ -213,7 +215,7 @@ func (s *Set) Run(ctx context.Context) error {
 		do    func()
 	}{
 		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
-		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {dropInterval, s.dropReplaced},
+		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {retryInterval, s.lookForEnvFiles}, {dropInterval, s.dropReplaced},
 		{dropInterval, s.sharePrefixes}, {dropInterval, func() { s.conflicts.expire(ctx) }},
 		{alarmInterval, func() { s.silence.hearFar(ctx) }}, {alarmInterval, func() { s.silence.count(ctx, s.listsExpiring) }},
 	} {

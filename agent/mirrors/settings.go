@@ -9,6 +9,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"
 )
@@ -48,6 +49,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		Timeout:      time.Duration(mc.Timeout),
 		Waves:        mc.Waves,
 		Hold:         time.Duration(mc.Hold),
+		Variables:    s.variables,
 		Log:          s.Log,
 	}
 	if mc.RestartLock != "" && len(o.Waves) == 0 { // a change waits for the lock at their gate
@@ -65,6 +67,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		DebounceMax: time.Duration(mc.Debounce.Max),
 		Splay:       time.Duration(mc.Splay),
 		Round:       s.Round,
+		Defaults:    s.variables,
 		Log:         s.Log,
 	}
 	onChange := trigger.Spec{Name: kind + "/on_change", Path: prefix, Timeout: cmp.Or(o.Timeout, trigger.DefaultTimeout)}
@@ -73,7 +76,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 	case mc.Rollback: // the mirror itself runs on_change
 		o.Trial = s.argv(mc.OnChange)
 	case s.Shell: // mirror --once runs it last
-		onChange.Command = mc.OnChange[0]
+		onChange.Command = spec.ShellLine(mc.OnChange)
 		commands.Specs = slices.Concat(s.Triggers, []trigger.Spec{onChange})
 	default:
 		onChange.Args = mc.OnChange
@@ -107,10 +110,10 @@ func timesOf(o *mirror.Options, c *trigger.Options) (t commandTimes) {
 	return t
 }
 
-// argv returns the program and the arguments of a command in the settings. A flag holds one line for the shell.
+// argv returns the program and the arguments of a command in the settings.
 func (s *Setup) argv(command []string) []string {
 	if s.Shell && len(command) > 0 {
-		return []string{"/bin/sh", "-c", command[0]}
+		return []string{"/bin/sh", "-c", spec.ShellLine(command)}
 	}
 	return command
 }

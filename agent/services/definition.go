@@ -3,37 +3,75 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
+	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 // Self stands for the name of each host in prefixes, sources and destinations, as it does in the policy.
 const Self = selfpath.Word
 
-// stateFlag gives a service the state of its destination. No definition can set it.
-const stateFlag = "state-dir"
-
-// shareFlag is the flag of the setting share_output.
-const shareFlag = "share-output"
-
 // Definition is one service of a group.
 type Definition struct {
 	unit.Service
-	Flags map[string]string // of its command, by their names; nobody changes them
+	Entry spec.Entry // has the same paths as Service, and no name; nobody changes it. It is nil if only Service is known
 
-	group  string
-	closed func() string // says why it cannot run on this host; nil unless it comes from a file
+	group string
+}
+
+// newDefinition returns the service of a group that runs an entry, which it keeps.
+func newDefinition(group, name string, e spec.Entry) Definition {
+	switch e := e.(type) {
+	case *spec.Mirror:
+		e.Name, e.Dir = "", filepath.Clean(e.Dir)
+		e.Prefix, _ = record.CleanPrefix(e.Prefix) // the check of the entry has the error
+	case *spec.Template:
+		e.Name, e.Destination = "", filepath.Clean(e.Destination)
+	}
+	d := Definition{Service: unit.Of(name, e), Entry: e, group: group}
+	d.OfGroup = true
+	return d
+}
+
+// AsMirror returns the settings of a mirror, or those that a template has in common with mirrors.
+func (d *Definition) AsMirror() *spec.Mirror {
+	switch e := d.Entry.(type) {
+	case *spec.Mirror:
+		return e
+	case *spec.Template:
+		return e.AsMirror(d.To)
+	}
+	return new(spec.NewMirror())
+}
+
+// template returns the settings of a template; those of a mirror are empty.
+func (d *Definition) template() *spec.Template {
+	t, _ := d.Entry.(*spec.Template)
+	return cmp.Or(t, &spec.Template{})
+}
+
+// Prefix returns the part of the store that the service reads.
+func (d *Definition) Prefix() string {
+	if d.Kind == unit.Render {
+		return cmp.Or(d.template().Prefix, "/")
+	}
+	return d.From
+}
+
+// settings returns what the service's file has. It gives the service the state of its destination.
+func (d *Definition) settings() config.Service {
+	return config.Service{Entry: d.Entry, StateDir: string(stateOf(d.To))}
 }
 
 // String returns a name such as "mirror certs".
@@ -45,7 +83,7 @@ func (d *Definition) String() string {
 }
 
 func (d *Definition) equal(other *Definition) bool {
-	return d.Service == other.Service && maps.Equal(d.settings(), other.settings())
+	return d.Service == other.Service && len(d.Diff(other)) == 0
 }
 
 // stateOf returns the state directory of a directory or file. It is the same for every service that keeps this destination.
@@ -56,17 +94,6 @@ func stateOf(destination string) mirror.StateDir {
 
 func destinationsDir() string { return filepath.Join(StateDir, "destinations") }
 
-// text returns the content of the unit's file.
-func (d *Definition) text() (string, error) {
-	flags := map[string]string{stateFlag: string(stateOf(d.To))}
-	maps.Copy(flags, d.Flags)
-	var variables []unit.Variable
-	for _, flag := range slices.Sorted(maps.Keys(flags)) {
-		variables = append(variables, unit.Variable{Name: d.VariableOf(flag), Value: flags[flag]})
-	}
-	return d.Text(variables)
-}
-
 // check looks at what only services require.
 func (d *Definition) check() error {
 	if err := unit.CheckName("name", d.Name); err != nil {
@@ -75,8 +102,7 @@ func (d *Definition) check() error {
 	if record.Overlap(d.To, StateDir) {
 		return fmt.Errorf("%s overlaps %s, where hosts keep what they have verified", d.To, StateDir)
 	}
-	_, err := d.text()
-	return err
+	return nil
 }
 
 // checkVisible refuses a definition whose unit cannot see its files on this host.
@@ -90,15 +116,15 @@ func (d *Definition) checkVisible(ctx context.Context) error {
 }
 
 // FromStore reports whether the definition is a template that is a value of the store.
-func (d *Definition) FromStore() bool { return d.Flags["from-store"] == "true" }
+func (d *Definition) FromStore() bool { return d.template().FromStore }
 
 // Publishes reports whether the definition is a mirror that only writes to the store.
-func (d *Definition) Publishes() bool { return d.Flags["mode"] == string(mirror.ModePush) }
+func (d *Definition) Publishes() bool { return d.AsMirror().Mode == spec.Push }
 
 // YieldsFilesTo reports whether the files of a mirror go like deleted values when next, with another prefix, takes its directory. Either
 // definition may be nil.
 func (d *Definition) YieldsFilesTo(next *Definition) bool {
-	pulls := func(d *Definition) bool { return d != nil && d.Kind == unit.Mirror && unit.Pulls(d.Flags["mode"]) }
+	pulls := func(d *Definition) bool { return d != nil && d.Kind == unit.Mirror && d.AsMirror().Mode == spec.Pull }
 	return pulls(d) && pulls(next) && d.To == next.To
 }
 
@@ -107,12 +133,12 @@ func (d *Definition) keepsEdits() bool {
 	if d == nil {
 		return false
 	}
-	mode, drift := mirror.Mode(d.Flags["mode"]), mirror.Drift(d.Flags["drift"])
+	mode, drift := mirror.Mode(d.AsMirror().Mode), mirror.Drift(d.AsMirror().Drift)
 	return mode == mirror.ModePush || mode == mirror.ModeBoth || drift == mirror.DriftKeep || drift == mirror.DriftReport
 }
 
 // HasSelf reports whether the definition differs from host to host.
-func (d *Definition) HasSelf() bool { return selfpath.In(d.From, d.To, d.Flags["prefix"]) }
+func (d *Definition) HasSelf() bool { return selfpath.In(d.From, d.To, d.template().Prefix) }
 
 // On returns the definition for the host with this name in the policy. The name cannot lead a path anywhere else.
 func (d *Definition) On(name string) (Definition, error) {
@@ -124,13 +150,18 @@ func (d *Definition) On(name string) (Definition, error) {
 	case !selfpath.IsName(name):
 		return *d, errors.New("the name of this host is not one segment of a path")
 	}
-	own := *d
-	own.From = selfpath.Expand(d.From, name)
-	own.To = selfpath.Expand(d.To, name)
-	own.Flags = maps.Clone(d.Flags)
-	if prefix, has := d.Flags["prefix"]; has {
-		own.Flags["prefix"] = selfpath.Expand(prefix, name)
+	entry := spec.Clone(d.Entry)
+	var paths []*string
+	switch e := entry.(type) {
+	case *spec.Mirror:
+		paths = []*string{&e.Prefix, &e.Dir}
+	case *spec.Template:
+		paths = []*string{&e.Source, &e.Destination, &e.Prefix}
 	}
+	for _, path := range paths {
+		*path = selfpath.Expand(*path, name)
+	}
+	own := newDefinition(d.group, d.Name, entry)
 	if err := own.check(); err != nil {
 		return own, fmt.Errorf("%s: %w", d, err)
 	}
@@ -175,12 +206,6 @@ func (d *Definition) Heir(among []Definition) *Definition {
 
 // Takes returns the test for whether a mirror has a file for a path, relative to its prefix.
 func (d *Definition) Takes() func(path string) bool {
-	f, err := mirror.NewFilter(d.list("include"), d.list("exclude"), d.From, d.To)
+	f, err := mirror.NewFilter(d.AsMirror().Include, d.AsMirror().Exclude, d.From, d.To)
 	return func(path string) bool { return err != nil || f.Takes(path) } // the service does not start with such a pattern
-}
-
-// list returns a flag that has several values.
-func (d *Definition) list(flag string) (values []string) {
-	_ = json.Unmarshal([]byte(d.Flags[flag]), &values) // empty without the flag
-	return values
 }

@@ -15,7 +15,6 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
-	"syncagent/internal/atomicfile"
 )
 
 const followerUnit = "syncagent-services.service"
@@ -117,11 +116,10 @@ func Disable(ctx context.Context, env *Env) error {
 		return err
 	}
 	for _, s := range all {
-		text, err := os.ReadFile(s.File())
-		if err == nil && s.OfGroup {
-			err = atomicfile.Write(s.File(), text[len(unit.GroupMark):], 0o600)
+		if !s.OfGroup {
+			continue
 		}
-		if err != nil {
+		if err := s.Unmark(); err != nil {
 			return err
 		}
 	}

@@ -4,15 +4,11 @@ package services
 
 import (
 	"fmt"
-	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"syncagent/agent/config"
 	"syncagent/agent/inforce"
-	"syncagent/agent/services/unit"
-	"syncagent/internal/record"
 	"syncagent/sync/spec"
 )
 
@@ -29,9 +25,7 @@ type File struct {
 }
 
 // Parse reads the text of a file. The error lists all faults with their lines.
-func Parse(name string, text []byte) (File, error) { return parse(name, text, (*Definition).check) }
-
-func parse(name string, text []byte, check func(*Definition) error) (f File, err error) {
+func Parse(name string, text []byte) (f File, err error) {
 	groups, faults := config.ParseServices(text)
 	if len(groups) > maxGroups {
 		faults = append(faults, config.Fault{Message: fmt.Sprintf("%d groups, the limit is %d", len(groups), maxGroups)})
@@ -39,24 +33,18 @@ func parse(name string, text []byte, check func(*Definition) error) (f File, err
 	f.groups = groups
 	for i := range groups {
 		g := &groups[i]
-		add := func(key string, d Definition) {
-			d.group, d.OfGroup = g.Name, true
-			d.Name = strings.ReplaceAll(d.Name, Self, "self") // a service without a name has that of its path
-			if err := check(&d); err != nil {
+		add := func(key, name string, e spec.Entry) {
+			d := newDefinition(g.Name, strings.ReplaceAll(name, Self, "self"), e) // a service without a name has that of its path
+			if err := d.check(); err != nil {
 				faults = append(faults, g.Fault(key, err.Error()))
 			}
 			f.definitions = append(f.definitions, d)
 		}
-		for n := range g.Mirrors {
-			m := &g.Mirrors[n]
-			prefix, _ := record.CleanPrefix(m.Prefix) // faults has the error
-			s := unit.Service{Kind: unit.Mirror, Name: m.Name, From: prefix, To: filepath.Clean(m.Dir)}
-			add(fmt.Sprintf("mirrors[%d]", n), Definition{Service: s, Flags: config.Flags(m), closed: func() string { return spec.Closed(m) }})
+		for n, m := range g.Mirrors {
+			add(fmt.Sprintf("mirrors[%d]", n), m.Name, &m)
 		}
-		for n := range g.Templates {
-			t := &g.Templates[n]
-			s := unit.Service{Kind: unit.Render, Name: t.Name, From: t.Source, To: filepath.Clean(t.Destination)}
-			add(fmt.Sprintf("templates[%d]", n), Definition{Service: s, Flags: config.Flags(t), closed: func() string { return spec.Closed(t) }})
+		for n, t := range g.Templates {
+			add(fmt.Sprintf("templates[%d]", n), t.Name, &t)
 		}
 	}
 	return f, faults.ServicesErr(name)
@@ -151,28 +139,14 @@ func Compare(before, after []Definition) (changes []Change) {
 	return changes
 }
 
-// Differences names the settings in which two definitions of one kind differ.
-func (d *Definition) Differences(old *Definition) []string {
-	mine, theirs := d.settings(), old.settings()
-	differ := map[string]bool{}
-	for name, value := range mine {
-		differ[name] = theirs[name] != value
-	}
-	for name, value := range theirs {
-		differ[name] = mine[name] != value
-	}
-	maps.DeleteFunc(differ, func(_ string, differs bool) bool { return !differs })
-	return slices.Sorted(maps.Keys(differ))
-}
+// Diff returns the settings in which two definitions of one kind differ.
+func (d *Definition) Diff(old *Definition) []spec.Difference { return spec.Diff(old.Entry, d.Entry) }
 
-func (d *Definition) settings() map[string]string {
-	all := map[string]string{"prefix": d.From, "dir": d.To}
-	if d.Kind == unit.Render {
-		all = map[string]string{"source": d.From, "destination": d.To}
+// Differences names these settings by their flags, sorted.
+func (d *Definition) Differences(old *Definition) (names []string) {
+	for _, differs := range d.Diff(old) {
+		names = append(names, spec.FlagName(differs.Key))
 	}
-	maps.Copy(all, d.Flags)
-	if all["preserve-mode"] == "true" { // 0.9.0 has recorded what is the default now, and an upgrade must start no trial
-		delete(all, "preserve-mode")
-	}
-	return all
+	slices.Sort(names)
+	return names
 }

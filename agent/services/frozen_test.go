@@ -49,7 +49,7 @@ func TestOnlyUnitsThatTheOperatorHasFrozenStayDown(t *testing.T) {
 			must(t, h.take(signed(1, "a")))
 			h.started()
 			h.setUnit("a", c.enabled, c.active)
-			must(t, os.WriteFile(h.dir+"/mirror-a.env", []byte(unit.GroupMark), 0o600)) // as if an upgrade had changed the text
+			must(t, os.WriteFile(h.dir+"/services/mirror-a.yaml", []byte(unit.GroupMark), 0o600)) // as if an upgrade had changed the text
 			must(t, h.take(signed(2, "a", "b")))
 			h.wantStarted(c.started)
 			wantText(t, h.report().NotRun, "")
@@ -60,7 +60,7 @@ func TestOnlyUnitsThatTheOperatorHasFrozenStayDown(t *testing.T) {
 func TestUnitThatTheFollowerHasStoppedIsRevived(t *testing.T) {
 	h := newHost(t, "")
 	must(t, h.take(signed(1, "a")))
-	must(t, os.WriteFile(h.dir+"/mirror-a.env", []byte(unit.GroupMark), 0o600))
+	must(t, os.WriteFile(h.dir+"/services/mirror-a.yaml", []byte(unit.GroupMark), 0o600))
 	stopFails := h.dir + "/systemctl.stop.syncagent-mirror@a"
 	must(t, os.WriteFile(stopFails, []byte("interrupted"), 0o600))
 	wantText(t, fmt.Sprint(h.look()), "interrupted")

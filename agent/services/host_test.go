@@ -221,6 +221,12 @@ func (h *testHost) wantUnits(want string) {
 	}
 }
 
+// settingsOfA returns the file of the mirror a.
+func (h *testHost) settingsOfA() string {
+	text, _ := os.ReadFile(h.dir + "/services/mirror-a.yaml")
+	return string(text)
+}
+
 func (h *testHost) report() report {
 	r, err := readState[report](reportFile)
 	must(h.t, err)

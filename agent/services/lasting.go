@@ -4,13 +4,12 @@ package services
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"os"
 
 	"syncagent/agent/api"
-	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
 
@@ -47,15 +46,13 @@ func (h *host) retireTemplate(ctx context.Context, d *Definition) error {
 
 // store returns what a template is rendered from.
 func (d *Definition) store(env *Env) template.Store {
-	return mirrors.Source{Client: env.Agent, Prefix: cmp.Or(d.Flags["prefix"], "/")}
+	return mirrors.Source{Client: env.Agent, Prefix: d.Prefix()}
 }
 
 // source returns the text of a template, for one rendering.
 func (d *Definition) source(store template.Store) *template.Source {
-	t := config.TemplateConfig{
-		Source: d.From, FromStore: d.FromStore(), Destination: d.To, Prefix: cmp.Or(d.Flags["prefix"], "/"),
-		Keys: d.list("keys"), Functions: d.Flags["functions"], LeftDelim: d.Flags["left-delimiter"], RightDelim: d.Flags["right-delimiter"],
-	}
+	t := *d.template()
+	t.Prefix, t.FileMode, t.StrictExpiry = d.Prefix(), 0, spec.Unset // only the text counts
 	return mirrors.TemplateSource(&t, d.To, store, "")
 }
 

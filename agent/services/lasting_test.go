@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/agent/services/unit"
 	"syncagent/internal/lease"
 	"syncagent/internal/record"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
 
 // An agent that restarts cannot render the text without the values. That is no reason to remove the file.
 func TestTemplateDoesNotEndWithoutTheAgent(t *testing.T) {
 	dir := newHost(t, "").dir
-	d := &Definition{Service: unit.Service{Kind: unit.Render, From: "/template", To: dir + "/out"}, Flags: map[string]string{"from-store": "true"}}
+	d := new(newDefinition("@web", "out", &spec.Template{Source: "/template", FromStore: true, Destination: dir + "/out"}))
 	memory, v := template.MemoryFile(string(stateOf(d.To)), d.To), record.Version{HLC: 1 << 32, Write: record.ID{1}}
 	leases := lease.NewBook(lease.Options{Name: memory, Log: slog.Default()})
 	leases.Note(lease.Lease{Path: "/backend", Version: v, Expires: time.Now().Add(time.Hour)})

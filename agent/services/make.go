@@ -18,6 +18,7 @@ import (
 	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 	"syncagent/internal/yamlscan"
+	"syncagent/sync/spec"
 )
 
 // Check is the check of the follower's mirror. It fails unless the mirrored file is verified, and this host can make its services.
@@ -95,7 +96,7 @@ func (h *host) refuse(err error) error {
 func (h *host) runnable(ctx context.Context, s *Signed, groups []string) ([]Definition, error) {
 	all, err := s.For(h.Name, groups)
 	for _, d := range all {
-		if why := d.closed(); why != "" {
+		if why := spec.Closed(d.Entry); why != "" {
 			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
 		}
 		if hidden := d.checkVisible(ctx); hidden != nil {
@@ -137,7 +138,7 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	h.Waits = nil
 	inForce := remembered(h.InForce)
 	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
-	h.adoptPreserveMode(all)
+	h.adoptUnrecorded(all)
 	started := h.makeUnits(ctx, startAll)
 	var reasons []string
 	if h.awaitsGroup(inForce) || (len(without(h.Services, all)) > 0 && h.awaitsFirstServices(ctx, inForce)) { // those of the old group end in the same trial
@@ -173,12 +174,15 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	return errors.Join(started, err)
 }
 
-// adoptPreserveMode gives services the preserve_mode: false of the file in force, which 0.9.0 has not recorded. They have had their
-// trial with it, and another one would take restart locks, and run checks and probes.
-func (m *memory) adoptPreserveMode(inForce []Definition) {
+// adoptUnrecorded gives services the settings of the file in force that 0.9.0 has not recorded: preserve_mode: false, and debounce beside
+// rollback. They have had their trial with that file, and another one would take restart locks, and run checks and probes.
+func (m *memory) adoptUnrecorded(inForce []Definition) {
+	recorded := func(differs spec.Difference) bool {
+		return differs.Old != "" || (differs.Key != "preserve_mode" && differs.Key != "debounce")
+	}
 	for _, d := range inForce {
 		old := find(m.Services, d.Unit())
-		if old != nil && old.Service == d.Service && slices.Equal(d.Differences(old), []string{"preserve-mode"}) {
+		if old != nil && old.Service == d.Service && !slices.ContainsFunc(d.Diff(old), recorded) {
 			*old = d
 		}
 	}
@@ -228,11 +232,12 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 	if err != nil {
 		return nil, nil, err
 	}
-	byHand := map[unit.Service]string{}
+	byHand, wasOfGroup := map[unit.Service]string{}, map[string]bool{}
 	for _, s := range present {
 		if !s.OfGroup {
 			s.To = targetOf(s.From, h.place(s.To))
-			byHand[s] = s.Unit() + ", which was made by hand"
+			byHand[s.Service] = s.Unit() + ", which was made by hand"
+			wasOfGroup[s.Unit()] = record.Covers(StateDir, s.StateDir())
 		}
 	}
 	for i := range h.cfg.Mirrors {
@@ -246,7 +251,7 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 		known := len(clashes)
 		for other, what := range byHand {
 			switch {
-			case other.Unit() == d.Unit() && wasOfGroup(&other):
+			case other.Unit() == d.Unit() && wasOfGroup[other.Unit()]:
 				clashes = append(clashes, fmt.Sprintf("%s no longer follows its group, as after `services disable`: "+
 					"to hand it back, run `syncagent services remove %s` there; its files stay", &d, shell.Quote(d.Name)))
 			case collide(&d, &Definition{Service: other}, isFile):
@@ -260,12 +265,6 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 	slices.Sort(clashes)
 	rest, masked, err := h.withoutMasked(ctx, rest)
 	return rest, append(clashes, masked...), err
-}
-
-// wasOfGroup reports whether the follower has made a service that now counts as made by hand.
-func wasOfGroup(s *unit.Service) bool {
-	state, err := s.StateDir()
-	return err == nil && record.Covers(StateDir, state)
 }
 
 // place returns where a destination that was set up by hand lies on this host.

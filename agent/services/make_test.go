@@ -26,25 +26,11 @@ func TestOnlyWhatChangedIsRestarted(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 
-	must(t, os.WriteFile(h.dir+"/mirror-a.env", []byte(unit.GroupMark+"PREFIX=/a\nDIR=/srv/a\nSYNCAGENT_MIRROR_CHECK=x\n"), 0o600))
+	must(t, os.WriteFile(h.dir+"/services/mirror-a.yaml", []byte(strings.Replace(h.settingsOfA(), "mode: pull", "check: x", 1)), 0o600))
 	must(t, h.look())
 	wantText(t, h.stopped(), "stop syncagent-mirror@a")
 	must(t, h.look())
 	wantText(t, h.stopped(), "")
-}
-
-func TestUpgradeKeepsPreserveModeOffWithoutATrial(t *testing.T) {
-	h := newHost(t, "")
-	must(t, h.take(signed(1, "a, mode: both, preserve_mode: false")))
-	must(t, withHost(t.Context(), h.env, func(locked *host) error {
-		delete(locked.Services[0].Flags, "preserve-mode") // as 0.9.0 has recorded it
-		return locked.makeUnits(t.Context(), false)
-	}))
-	h.setState("incomplete") // a trial would fail
-	must(t, h.look())
-	settings, err := os.ReadFile(h.dir + "/mirror-a.env")
-	must(t, err)
-	wantText(t, string(settings), `PRESERVE_MODE="false"`)
 }
 
 func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
@@ -56,14 +42,14 @@ func TestBrokenDefinitionFailsAndGoesBack(t *testing.T) {
 			h := newHost(t, "")
 			good := signed(1, "a")
 			must(t, h.take(good))
-			before, _ := os.ReadFile(h.dir + "/mirror-a.env")
+			before := h.settingsOfA()
 			h.setState(tc.state)
 			wantText(t, fmt.Sprint(h.take(signed(2, tc.settings, "b"))), tc.says)
 
 			h.place(good)
 			must(t, Make(t.Context(), h.env))
 			h.wantUnits("a")
-			if after, _ := os.ReadFile(h.dir + "/mirror-a.env"); string(after) != string(before) {
+			if after := h.settingsOfA(); after != before {
 				t.Errorf("the settings are\n%s", after)
 			}
 			if why := h.report().Refusal; !strings.Contains(why, tc.says) || strings.Contains(why, "the output") {
@@ -232,7 +218,7 @@ func TestSelfIsTheNameInThePolicy(t *testing.T) {
 	must(t, err)
 	all, err := f.For("web1", []string{"@web"})
 	must(t, err)
-	got := fmt.Sprintln(all[0].Name, all[0].From, all[0].To, all[1].From, all[1].Flags["prefix"], all[1].To)
+	got := fmt.Sprintln(all[0].Name, all[0].From, all[0].To, all[1].From, all[1].Prefix(), all[1].To)
 	wantText(t, got, "hosts-self /hosts/web1 /srv/web1 /t/web1 /v/web1 /etc/web1.conf")
 	for _, name := range []string{"", "..", "a/b", "../../etc"} {
 		if _, err := f.For(name, []string{"@web"}); err == nil {

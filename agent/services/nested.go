@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 // A template or a single file may lie in the directory of a mirror, and another directory may not. But a definition does not say whether
@@ -35,14 +36,13 @@ func (d *Definition) liesIn(outer *Definition) bool {
 
 // mayBeFile reports whether a mirror shares its directory if its prefix is a value.
 func (d *Definition) mayBeFile() bool {
-	pulls := d.Flags["mode"] == "" || d.Flags["mode"] == string(mirror.ModePull)
-	swaps := d.Flags["swap"] == string(mirror.SwapDirectory)
-	return pulls && !swaps && d.NamesFile()
+	m := d.AsMirror()
+	return m.Mode == spec.Pull && m.Swap != string(mirror.SwapDirectory) && d.NamesFile()
 }
 
 // NamesFile reports whether the destination of a mirror is a file if its prefix is a value.
 func (d *Definition) NamesFile() bool {
-	return d.Kind == unit.Mirror && len(d.list("include")) == 0 && path.Base(d.From) == filepath.Base(d.To)
+	return d.Kind == unit.Mirror && len(d.AsMirror().Include) == 0 && path.Base(d.From) == filepath.Base(d.To)
 }
 
 // isFileHere reports whether a mirror shares its directory on this host, or will when the group makes it.

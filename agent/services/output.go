@@ -26,7 +26,7 @@ type sharedOutput struct {
 func sharedOf(err error) sharedOutput {
 	shared := sharedOutput{Refusal: brief(err)}
 	failed, _ := errors.AsType[culpritError](err)
-	if failed.culprit == nil || failed.culprit.Flags[shareFlag] != "true" {
+	if failed.culprit == nil || !failed.culprit.AsMirror().ShareOutput {
 		return shared
 	}
 	shared.Text, shared.Scope = failed.output, failed.culprit.From

@@ -35,8 +35,8 @@ func (g *gate) paces(paths []string) []wave.Pace {
 // removes waves still goes out by them.
 func pacesBetween(before, after []Definition) (paces []wave.Pace) {
 	for _, d := range slices.Concat(without(after, before), without(before, after)) {
-		hold, _ := time.ParseDuration(d.Flags["hold"]) // zero is the default
-		if steps := d.list("waves"); len(steps) > 0 {
+		hold := time.Duration(d.AsMirror().Hold) // zero is the default
+		if steps := d.AsMirror().Waves; len(steps) > 0 {
 			paces = append(paces, wave.Pace{Steps: steps, Hold: hold})
 		}
 	}

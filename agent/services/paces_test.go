@@ -8,12 +8,16 @@ import (
 	"time"
 
 	"syncagent/agent/services/unit"
+	"syncagent/sync/spec"
 	"syncagent/sync/wave"
 )
 
 func TestFileKeepsToTheWavesOfTheServicesThatItChanges(t *testing.T) {
 	service := func(to string, flags map[string]string) Definition {
-		return Definition{Service: unit.Service{From: "/app", To: to}, Flags: flags}
+		m := &spec.Mirror{Prefix: "/app", Dir: to}
+		_, err := unit.SetFlags(m, flags)
+		must(t, err)
+		return newDefinition("@web", "", m)
 	}
 	untouched := service("/a", map[string]string{"waves": `["1","+5"]`})
 	slow := service("/b", map[string]string{"waves": `["1","+1"]`, "hold": "1m"})

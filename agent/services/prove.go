@@ -43,6 +43,9 @@ func prove(ctx context.Context, all []Definition, excused func(*Definition) bool
 	for {
 		var open *Definition
 		for i := range all {
+			if all[i].AsMirror().Paused { // it has its trial when it continues
+				continue
+			}
 			t, err := readTrial(stateOf(all[i].To))
 			if err != nil {
 				return culpritError{error: hidden(fmt.Sprintf("the verdict on %s cannot be read", &all[i]), err), culprit: &all[i]}

@@ -107,7 +107,7 @@ func definitionsHere(status *apiv1.StatusResponse) (all []Definition, missing *f
 		}
 		return nil, &failure{brief: strings.Join(reasons, "\n")}, false
 	}
-	inForce := InForce()
+	inForce, _ := InForce() // the follower reports that error
 	switch state := mirror.State(m.GetState()); {
 	case r.NotRun != "":
 		return nil, &failure{brief: r.NotRun}, true
@@ -127,7 +127,7 @@ func definitionsHere(status *apiv1.StatusResponse) (all []Definition, missing *f
 	}
 	for _, s := range present {
 		if s.OfGroup {
-			all = append(all, Definition{Service: s})
+			all = append(all, Definition{Service: s.Service, Entry: s.Settings.Entry})
 		}
 	}
 	return all, nil, false
@@ -149,6 +149,8 @@ func noteReady(ctx context.Context, env *Env, status *apiv1.StatusResponse, all 
 	}
 	for i := range all {
 		switch d := &all[i]; {
+		case d.AsMirror().Paused:
+			env.Log.Warn("%s is paused", d)
 		case reportOf(status, &d.Service).GetFiles() > 0:
 			env.Log.Note("%s: %s is up to date", d, d.To)
 		case reportOf(status, &d.Service).GetMode() == string(mirror.ModePull) && !policy.May(self, acl.Read, d.From):
@@ -216,6 +218,8 @@ func (d *Definition) notReady(status *apiv1.StatusResponse) (missing *failure, b
 		return &failure{brief: fmt.Sprintf("%s: %s", d, why)}, false
 	}
 	switch {
+	case state == "paused":
+		return nil, false
 	case state == mirror.StateOK, m.GetFiles() > 0 && (state == mirror.StateHeld || state == mirror.StateSyncing && waits):
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
 		return &failure{brief: fmt.Sprintf("%s does not have its files yet", d)}, false

@@ -9,17 +9,15 @@ import (
 
 // This file tells from definitions under which lock a trial restarts an application.
 
-const lockFlag = "restart-lock"
-
 // followerWaves are the steps in which a services file reaches the hosts of a group.
 var followerWaves = []string{"1", "10%", "all"}
 
-// Lock returns the restart lock of the service; empty if it has none, or is nil.
+// Lock returns the restart lock of the service; empty if it has none, is paused, or is nil.
 func (d *Definition) Lock() string {
-	if d == nil || d.Flags[lockFlag] == "" {
+	if d == nil || d.AsMirror().RestartLock == "" || d.AsMirror().Paused {
 		return ""
 	}
-	return path.Clean(d.Flags[lockFlag])
+	return path.Clean(d.AsMirror().RestartLock)
 }
 
 // LocksOf returns the restart locks of some services, sorted.

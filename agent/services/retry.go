@@ -5,14 +5,14 @@ package services
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
-	"syncagent/agent/config"
+	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 // A new host repeats a failed trial about once a minute. Each trial runs the commands of all its services, and its undo runs them again.
@@ -101,8 +101,8 @@ func (s *setback) withTimeouts(all []Definition) []Definition {
 	all = slices.Clone(all)
 	for i := range all {
 		if timeout, has := s.Timeouts[all[i].Unit()]; has {
-			all[i].Flags = maps.Clone(all[i].Flags)
-			all[i].Flags[timeoutFlag] = config.Duration(timeout).String()
+			all[i].Entry = spec.Clone(all[i].Entry)
+			_, _ = unit.SetFlags(all[i].Entry, map[string]string{spec.FlagName("timeout"): spec.Duration(timeout).String()}) // it is a duration
 		}
 	}
 	return all

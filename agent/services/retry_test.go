@@ -118,16 +118,12 @@ func TestFullRetriesAreRare(t *testing.T) {
 func TestRetryGivesASlowCommandMoreTime(t *testing.T) {
 	h := newHost(t, "")
 	file := signed(1, "a, on_change: ':', timeout: 1us") // every trial outlasts that
-	settings := func() string {
-		text, _ := os.ReadFile(h.dir + "/mirror-a.env")
-		return string(text)
-	}
-	h.onVerdict(func(string) bool { return strings.Contains(settings(), `TIMEOUT="4`) })
+	h.onVerdict(func(string) bool { return strings.Contains(h.settingsOfA(), `timeout: "4`) })
 	for range 2 {
 		wantText(t, fmt.Sprint(h.take(file)), "mirror a")
 	}
 	must(t, h.take(file))
-	wantText(t, settings(), `TIMEOUT="1`)
+	wantText(t, h.settingsOfA(), `timeout: "1`)
 }
 
 // A retry finds the directory there, and its refusal replaces the first one.

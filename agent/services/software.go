@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -31,7 +32,8 @@ func installedSoftware(all []Definition) string {
 	}
 	separates := func(r rune) bool { return strings.ContainsRune(" \t\n\"',;&|()[]", r) }
 	for _, d := range all {
-		commands := strings.Join([]string{d.Flags["check"], d.Flags["on-change"], d.Flags["probe"]}, " ")
+		m := d.AsMirror()
+		commands := strings.Join(slices.Concat(m.Check, m.OnChange, m.Probe), " ")
 		for word := range strings.FieldsFuncSeq(commands, separates) {
 			if filepath.IsAbs(word) {
 				_, err := exec.LookPath(word)

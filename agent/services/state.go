@@ -3,6 +3,7 @@
 package services
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"reflect"
 	"syscall"
 	"time"
 
@@ -50,13 +50,16 @@ type memory struct {
 
 	// Signed files, all of which were verified.
 	Newest  []byte `json:"newest,omitempty"`   // no older one is accepted, even if this one failed
-	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked; the play of docs/joining.md looks for this key
+	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked; the Ansible play of 0.9.0 looks for this key
 
 	// The groups for which that file has worked. It may be stopped for another one, so a host that enters a group waits for that group's
 	// copy.
 	InForceFor []string `json:"in_force_for,omitempty"`
 
-	Services []Definition `json:"services,omitempty"` // that have passed their trial; the units follow them
+	// Services have passed their trial; the units follow them. 0.9.0 would read them as services without settings. It does not know this
+	// key, and takes them from their units.
+	Services []Definition `json:"definitions,omitempty"`
+	Earlier  []Definition `json:"services,omitempty"` // Services as 0.9.0 has written them; readState moves them there
 	Trial    *trial       `json:"trial,omitempty"`    // nil: none is under way
 	// Refused is a change within the file in force that has failed its trial, after a clash had ended or the host had returned to a group.
 	Refused refusal `json:"refused_change,omitzero"`
@@ -100,17 +103,20 @@ func readState[T memory | report | followed | sharedOutput](name string) (state 
 	if err := json.Unmarshal(text, &state); err != nil {
 		return state, fmt.Errorf("%s is damaged; remove it, and run `syncagent services enable`: %w", filepath.Join(StateDir, name), err)
 	}
+	if m, isMemory := any(&state).(*memory); isMemory && m.Earlier != nil {
+		m.Services, m.Earlier = m.Earlier, nil
+	}
 	return state, nil
 }
 
 // writeState writes a file of StateDir, unless it has this content already.
 func writeState[T memory | report | followed | sharedOutput](name string, state T) error {
-	if old, err := readState[T](name); err == nil && reflect.DeepEqual(old, state) {
-		return nil
-	}
 	text, err := json.Marshal(state)
 	if err != nil {
 		return err
+	}
+	if old, err := readProtected(filepath.Join(StateDir, name)); err == nil && bytes.Equal(old, text) {
+		return nil
 	}
 	return atomicfile.Write(filepath.Join(StateDir, name), text, 0o600)
 }
@@ -145,10 +151,10 @@ func lockState(ctx context.Context) (io.Closer, error) {
 	}
 }
 
-// InForce returns the file that this host runs; nil if it follows none, or the caller may not know.
-func InForce() *Signed {
-	m, _ := readState[memory](memoryFile) // empty after an error
-	return remembered(m.InForce)
+// InForce returns the file that this host runs; nil if it has never run one. Only root may know.
+func InForce() (*Signed, error) {
+	m, err := readState[memory](memoryFile)
+	return remembered(m.InForce), err
 }
 
 // remembered returns a file of the memory; nil for none.

@@ -3,7 +3,6 @@
 package services
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"path"
@@ -47,7 +46,7 @@ func Survey(ctx context.Context, env *Env, written *Definition, hosts []string) 
 		} else {
 			c.addMirror(ctx, env, &d)
 		}
-		source := d.From + " " + d.Flags["prefix"]
+		source := d.From + " " + d.template().Prefix
 		if surveyed[source] {
 			c.Values = values
 		}
@@ -95,7 +94,7 @@ func (c *Content) addFile(file string, expires bool) {
 
 // addTemplate renders a template of the store, which sees nothing of the host that runs it. Its own value counts, too.
 func (c *Content) addTemplate(ctx context.Context, env *Env, d *Definition) {
-	prefix := cmp.Or(d.Flags["prefix"], "/")
+	prefix := d.Prefix()
 	if prefix != "/" && isEmpty(ctx, env, prefix) {
 		c.Empty = append(c.Empty, prefix)
 	}

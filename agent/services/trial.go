@@ -178,7 +178,7 @@ func (t *trial) changesPrefix(destination string) bool {
 // hasNewCommand reports whether a destination gets a command that has not run for its files.
 func (t *trial) hasNewCommand(destination string) bool {
 	old, next := keeperOf(t.Old, destination), keeperOf(t.New, destination)
-	if next == nil {
+	if next == nil || next.AsMirror().Paused {
 		return false
 	}
 	return old == nil || old.Heir(t.New) == nil || !old.hasCommandsOf(next)

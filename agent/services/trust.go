@@ -187,7 +187,7 @@ func (s *Signed) File() (File, error) {
 	if s == nil {
 		return File{}, nil
 	}
-	return parse(fmt.Sprint("the services of serial ", s.Serial), s.Text, (*Definition).check)
+	return Parse(fmt.Sprint("the services of serial ", s.Serial), s.Text)
 }
 
 // For is File.For. A nil Signed has none.

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/safepath"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -133,42 +133,46 @@ func (h *host) reload(ctx context.Context, t *trial, destination string) error {
 		return ctx.Err()
 	}
 	runsHere := old.Lock() == "" || (started && findBy(t.Frozen, old.equal) != nil && h.mayRun(ctx, t, old))
-	if !runsHere || old.runCommands(ctx) != nil {
+	if !runsHere || old.AsMirror().Paused || old.runCommands(ctx) != nil {
 		return cmp.Or(ctx.Err(), stateOf(old.To).Owe(started))
 	}
 	return ctx.Err()
 }
 
-const timeoutFlag = "command-timeout"
-
 // timeout returns the time that each command of the service may take.
 func (d *Definition) timeout() time.Duration {
-	var timeout config.Duration
-	_ = timeout.UnmarshalText([]byte(d.Flags[timeoutFlag])) // zero without the flag
-	return cmp.Or(time.Duration(timeout), trigger.DefaultTimeout)
+	return cmp.Or(time.Duration(d.AsMirror().Timeout), spec.DefaultTimeout)
 }
 
 // hasCommands reports whether the service may restart an application.
 func (d *Definition) hasCommands() bool {
-	return d.Flags["on-change"] != "" || d.Flags["triggers-dir"] != ""
+	m := d.AsMirror()
+	return !m.Paused && (len(m.OnChange) > 0 || m.TriggersDir != "")
 }
 
 func (d *Definition) hasCommandsOf(other *Definition) bool {
-	return d.Flags["on-change"] == other.Flags["on-change"] && d.Flags["triggers-dir"] == other.Flags["triggers-dir"]
+	a, b := d.AsMirror(), other.AsMirror()
+	return spec.ShellLine(a.OnChange) == spec.ShellLine(b.OnChange) && a.TriggersDir == b.TriggersDir
 }
 
 // runCommands runs on_change and the triggers once. They are told that all below their paths has changed.
 func (d *Definition) runCommands(ctx context.Context) error {
+	if !d.hasCommands() {
+		return nil
+	}
 	o := trigger.Options{Prefix: d.From, Dir: rootOf(d.To)}
 	changed := d.From
 	if d.Kind == unit.Render {
 		o.Prefix, o.Dir, changed = filepath.Dir(d.To), filepath.Dir(d.To), d.To
 	}
-	if dir := d.Flags["triggers-dir"]; dir != "" {
+	if dir := d.AsMirror().TriggersDir; dir != "" {
 		o.Specs, _ = trigger.Load(dir) // the service reports the invalid ones
 	}
-	if command := d.Flags["on-change"]; command != "" {
+	if command := spec.ShellLine(d.AsMirror().OnChange); command != "" {
 		o.Specs = append(o.Specs, trigger.Spec{Name: "/on_change", Path: changed, Command: command, Timeout: d.timeout()})
+	}
+	for i := range o.Specs { // this process has the variables of the follower's mirror
+		o.Specs[i].Env = slices.Concat(spec.Variables(d.Entry), o.Specs[i].Env)
 	}
 	runner := trigger.New(o)
 	for _, s := range o.Specs {

@@ -30,12 +30,7 @@ func (m *memory) adoptUnits() error {
 		case known && !s.OfGroup:
 			m.Services = slices.DeleteFunc(m.Services, func(d Definition) bool { return d.Unit() == s.Unit() })
 		case !known && s.OfGroup:
-			flags, err := s.ReadFlags()
-			if err != nil {
-				return err
-			}
-			delete(flags, stateFlag)
-			m.Services = append(m.Services, Definition{Service: s, Flags: flags})
+			m.Services = append(m.Services, Definition{Service: s.Service, Entry: s.Settings.Entry})
 		}
 	}
 	m.noteMirrored(nil)
@@ -56,13 +51,7 @@ func (h *host) makeUnits(ctx context.Context, startAll bool) (err error) {
 }
 
 func (h *host) makeUnit(ctx context.Context, d *Definition, start bool) error {
-	text, err := d.text()
-	if err != nil {
-		return err
-	}
-	old, _ := os.ReadFile(d.File()) // a file that cannot be read is written again
-	changes := string(old) != text
-	if !changes && !start {
+	if !start && d.Has(d.settings()) {
 		return nil
 	}
 	frozen, err := h.isFrozen(ctx, d)
@@ -129,12 +118,10 @@ func (h *host) startUnit(ctx context.Context, d *Definition) error {
 
 // writeSettings writes the file of a unit, if that differs. It stops the unit first: one that runs must have the settings of its file.
 func (h *host) writeSettings(ctx context.Context, d *Definition) error {
-	text, err := d.text()
-	old, missing := os.ReadFile(d.File())
-	if err != nil || string(old) == text {
-		return err
+	if d.Has(d.settings()) {
+		return nil
 	}
-	if missing == nil {
+	if len(safepath.Existing(d.File())) > 0 {
 		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
 			return err
 		}
@@ -142,7 +129,7 @@ func (h *host) writeSettings(ctx context.Context, d *Definition) error {
 			return hidden(fmt.Sprintf("the journal of %s cannot be taken over", d), err)
 		}
 	}
-	if err := atomicfile.Write(d.File(), []byte(text), 0o600); err != nil { // a command may hold a secret
+	if err := d.Write(ctx, d.settings()); err != nil {
 		return err
 	}
 	h.env.Log.Note("%s has new settings", d.Unit())
@@ -178,15 +165,15 @@ func (d *Definition) takeOverState(ctx context.Context) error {
 func removeUnits(ctx context.Context, all []Definition) error {
 	for i := range all {
 		d := &all[i]
-		if s, err := unit.Read(d.File()); err != nil || !s.OfGroup {
+		if s, err := d.Read(); err != nil || !s.OfGroup {
 			continue
 		}
 		if err := unit.Disable(ctx, d.Unit()); err != nil {
 			return err
 		}
-		if err := os.Remove(d.File()); err != nil {
+		if err := d.RemoveSettings(); err != nil {
 			return err
 		}
 	}
-	return atomicfile.SyncDir(unit.Files)
+	return nil
 }

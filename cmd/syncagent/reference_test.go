@@ -55,7 +55,7 @@ func reference(t *testing.T) []byte {
 	var b bytes.Buffer
 	fmt.Fprint(&b, `# Reference
 
-<!-- Made from the program by a test: edit its help texts, cmd/syncagent/testdata/reference.txtar and the settings in agent/config instead. -->
+<!-- Made from the program by a test: edit its help texts, cmd/syncagent/testdata/reference.txtar and the settings in agent/config and sync/spec instead. -->
 
 Every [command](#commands) with its flags and special rules, and every [setting](#configuration). The help of a command has examples. For programs there is the [API](api.md).
 

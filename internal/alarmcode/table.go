@@ -348,8 +348,8 @@ var (
 	})
 	MirrorPaused = define(Kind{
 		Code:  "mirror-paused",
-		Means: "a mirror is paused in the configuration, and changes nothing",
-		Hint:  "to continue: remove `paused` and run syncagent reload",
+		Means: "a mirror is paused in its settings, and changes nothing",
+		Hint:  "to continue: remove `paused` and run syncagent reload, or for a service restart its unit or apply the services file",
 	})
 	MirrorIncomplete = define(Kind{
 		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
@@ -396,6 +396,14 @@ var (
 		Detail: "Possible causes: a service does not run, or the host cannot verify the services. `services apply --wait` fails, and the waves of" +
 			" the services file do not count this host",
 		Hint: "fix what the message names; to give up a service that was made by hand: syncagent services remove NAME",
+	})
+	EnvFile = define(Kind{
+		Code:  "env-file",
+		Means: "a mirror or template service has a .env file in /etc/syncagent, although services are stored as YAML",
+		Detail: "A script has written the file after the upgrade, or the upgrade could not convert it. A file with both paths of the service" +
+			" replaces the YAML at its next start. Any other file only adds settings that the YAML lacks",
+		Hint: "to keep its settings: syncagent services convert; otherwise delete it. Let scripts use --service, or edit the file in " +
+			"/etc/syncagent/services",
 	})
 	MirrorGone = define(Kind{
 		Code: "mirror-gone", Urgency: filesNeeded,

@@ -54,7 +54,7 @@ type Mirror struct {
 	// JSON files {"path", "command"}: what to run after a change
 	TriggersDir string `yaml:"triggers_dir" path:"true" example:"/etc/syncagent/triggers.d" group:"commands" quiet:"false" flag:"<DIR> of JSON files with commands to run after a change"`
 	// change nothing and run no command; to continue, remove this and run `syncagent reload`
-	Paused bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
+	Paused bool `yaml:"paused" example:"true"`
 }
 
 // NewMirror returns a mirror with the defaults of its settings.

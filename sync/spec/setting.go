@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
+	"syncagent/internal/filter"
 	"syncagent/internal/shell"
 	"syncagent/internal/usertext"
 )
@@ -95,6 +97,10 @@ func (s Setting) Set(text string) (err error) {
 		if !s.IsCommand() {
 			*to = usertext.List(text)
 		}
+		mayBeOneName := s.Tag.Get("is") == "pattern" && !slices.Contains(*to, text) && !json.Valid([]byte(text))
+		if mayBeOneName && filter.CheckPattern(text) == nil { // it has spaces
+			*to = append(*to, text)
+		}
 	case *Debounce:
 		err = to.Set(text)
 	case encoding.TextUnmarshaler:
@@ -103,6 +109,25 @@ func (s Setting) Set(text string) (err error) {
 		err = fmt.Errorf("a %T cannot be read from text", to)
 	}
 	return err
+}
+
+// Variables returns the variables in which the commands of a mirror or template get its two paths, as NAME=VALUE.
+func Variables(e Entry) []string {
+	switch e := e.(type) {
+	case *Mirror:
+		return []string{"PREFIX=" + e.Prefix, "DIR=" + e.Dir}
+	case *Template:
+		return []string{"TEMPLATE=" + e.Source, "FILE=" + e.Destination}
+	}
+	return nil
+}
+
+// Clone returns a copy of an entry. The two share their lists, which nobody changes.
+func Clone(e Entry) Entry {
+	of := reflect.ValueOf(e).Elem()
+	clone := reflect.New(of.Type())
+	clone.Elem().Set(of)
+	return clone.Interface().(Entry)
 }
 
 // ShellLine returns a command of the settings as a line for the shell. A plain string is one already.

@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"path/filepath"
 	"strings"
 
@@ -39,7 +38,7 @@ type Template struct {
 	// check: haproxy -c -f $SYNCAGENT_STAGED/haproxy.cfg
 	// on_change: [systemctl, reload-or-restart, haproxy]
 	ChangeConfig `yaml:",inline"`
-	Paused       bool `yaml:"paused" no_service:"a service cannot be paused: leave it out, and its files stay" example:"true"`
+	Paused       bool `yaml:"paused" example:"true"`
 }
 
 // Title is the template's name, or its destination.
@@ -58,8 +57,7 @@ func (t *Template) check(k *checker) {
 	if t.Source != "" && t.FromStore {
 		k.note(Refuses, "source", record.CheckPath(t.Source))
 	}
-	noFile := record.CheckPath(filepath.Clean(t.Destination)) != nil || path.Dir(t.Destination) == "/"
-	if t.Destination != "" && noFile {
+	if t.Destination != "" && record.CheckPath(filepath.Clean(t.Destination)) != nil {
 		k.refuse("destination", "want a file in a directory, such as /etc/haproxy/haproxy.cfg")
 	}
 	if t.Prefix != "" {

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -20,12 +21,12 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"syncagent/internal/children"
 	"syncagent/internal/lazyregexp"
 	"syncagent/internal/pause"
 	"syncagent/internal/stall"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -38,12 +39,14 @@ const (
 
 // Command is a program with its arguments, and how it is run.
 type Command struct {
-	// Args are the program, found by PATH if its name has no slash, and its arguments. A single word with spaces that names no
-	// program is a line for the shell.
-	Args    []string
-	Env     []string      // NAME=VALUE, added to our own environment
-	User    string        // name or number of the user to run as, with that user's groups; empty: as we are
-	Timeout time.Duration // then the process group is killed
+	// Args are the program, found by PATH if its name has no slash, and its arguments. A single word that names no program is a
+	// line for the shell.
+	Args []string
+	// Defaults are variables, as NAME=VALUE, that the command gets unless our own environment or Env has them.
+	Defaults []string
+	Env      []string      // NAME=VALUE, added to our own environment
+	User     string        // name or number of the user to run as, with that user's groups; empty: as we are
+	Timeout  time.Duration // then the process group is killed
 	// Via, if not empty, is a program with its first arguments that is started in place of this one, which it gets as the rest.
 	// It has a mount namespace of its own and may mount there.
 	Via []string
@@ -79,7 +82,7 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	cmd.Stdin = bytes.NewReader(stdin)
-	cmd.Env = slices.Concat(environment(), c.Env, env)
+	cmd.Env = slices.Concat(c.Defaults, environment(), c.Env, env)
 	if err := c.setUser(cmd); err != nil {
 		return Result{Exit: -1, Err: fmt.Errorf("run command: %w", err), Took: time.Since(start)}
 	}
@@ -130,18 +133,34 @@ func endedBySIGTERM(state *os.ProcessState) bool {
 
 // words returns the program to start and its arguments.
 func (c Command) words() []string {
-	if c.mayBeLine() {
-		if _, err := exec.LookPath(c.Args[0]); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-			return c.byShell()
+	switch {
+	case len(c.Args) == 1 && !isProgram(c.Args[0]) && (c.mayBeLine() || isProgram(shellPath)):
+		return c.byShell()
+	case len(c.Args) == 3 && c.Args[0] == shellPath && c.Args[1] == "-c":
+		if line := (Command{Args: c.Args[2:]}); line.mayBeLine() && filepath.IsAbs(c.Args[2]) && isProgram(c.Args[2]) { // its path has spaces
+			return line.Args
 		}
 	}
 	return c.Args
 }
 
+const shellPath = "/bin/sh"
+
+// isProgram reports whether a word names a file that needs no shell. One that exists but cannot be run does, for the error of its start.
+func isProgram(word string) bool {
+	file, err := exec.LookPath(word)
+	if err != nil {
+		return !errors.Is(err, exec.ErrNotFound) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) &&
+			!errors.Is(err, syscall.ENAMETOOLONG)
+	}
+	script := readText(file, maxScript)
+	return script == "" || strings.HasPrefix(script, "#!")
+}
+
 // mayBeLine reports whether the command is a single word with spaces.
 func (c Command) mayBeLine() bool { return len(c.Args) == 1 && strings.ContainsAny(c.Args[0], " \t\n") }
 
-func (c Command) byShell() []string { return []string{"/bin/sh", "-c", c.Args[0]} }
+func (c Command) byShell() []string { return []string{shellPath, "-c", c.Args[0]} }
 
 // interpreter matches the programs whose first argument after the options is a script.
 var interpreter = lazyregexp.New(`^(\.|source|(a|ba|da|k|z)?sh|python[\d.]*|perl|ruby|node|php|lua|[gm]?awk|make)$`)
@@ -196,7 +215,16 @@ func readText(file string, most int64) string {
 func (c Command) readsMirrorVariables() bool {
 	texts, err := stall.Read(strings.Join(c.Args, " "), func() ([]string, error) { return c.Texts(maxScript), nil })
 	return err != nil || slices.ContainsFunc(texts, func(text string) bool {
-		return strings.Contains(text, "SYNCAGENT_PREFIX") || strings.Contains(text, "SYNCAGENT_DIR")
+		return strings.Contains(text, "SYNCAGENT_PREFIX") || strings.Contains(text, "SYNCAGENT_DIR") || readsPaths(text)
+	})
+}
+
+var pathVariable = lazyregexp.New(`\$\{?(PREFIX|DIR|TEMPLATE|FILE)\b`)
+
+// readsPaths reports whether a script reads one of spec.Variables, and does not set it itself.
+func readsPaths(script string) bool {
+	return slices.ContainsFunc(pathVariable().FindAllStringSubmatch(script, -1), func(read []string) bool {
+		return !regexp.MustCompile(`(^|[\s;])` + read[1] + `=`).MatchString(script)
 	})
 }
 

@@ -69,7 +69,7 @@ func (r *Runner) Try(ctx context.Context, c Command, run func(context.Context, C
 	t.trial = true
 	t.timeouts = &r.trialTimeouts
 	t.run = func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result {
-		c.Timeout = limit
+		c.Timeout, c.Defaults = limit, r.o.Defaults
 		return c.runPastStartLimit(ctx, func(c Command) Result { return run(ctx, c, stdin, env) })
 	}
 	t.add(time.Now(), 0, changes)

@@ -22,6 +22,8 @@ type Options struct {
 	Specs  []Spec
 	Prefix string // of the mirror, for SYNCAGENT_PREFIX
 	Dir    string // of the mirror, for SYNCAGENT_DIR
+	// Defaults is Command.Defaults of all commands.
+	Defaults []string
 	// A command starts when nothing changed for DebounceMin (100 ms), but at the latest DebounceMax (2 s) after the
 	// first change that it has not seen. If neither is set, see Runner.Hurry.
 	DebounceMin, DebounceMax time.Duration

@@ -64,7 +64,7 @@ func (r *Runner) newState(s Spec) *state {
 	s.Splay = cmp.Or(s.Splay, r.o.Splay)
 	run := func(ctx context.Context, limit time.Duration, stdin []byte, env []string) Result {
 		c := s.command()
-		c.Timeout = limit
+		c.Timeout, c.Defaults = limit, r.o.Defaults
 		return c.runPastStartLimit(ctx, func(c Command) Result { return c.Run(ctx, stdin, env...) })
 	}
 	return &state{

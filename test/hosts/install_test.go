@@ -58,5 +58,5 @@ done`)
 	r.host("web1").soon("systemctl is-active syncagent syncagent-mirror@web; systemctl is-enabled syncagent syncagent-mirror@web; [ ! -e /etc/syncagent/enabled ]")
 
 	// Purged, it leaves the identity and no settings.
-	r.host("web1").must("apt-get purge -y syncagent | grep secrets; [ -e /etc/syncagent/identity.key ]; ! ls /etc/syncagent/*.env /etc/syncagent/*.yaml")
+	r.host("web1").must("apt-get purge -y syncagent | grep secrets; [ -e /etc/syncagent/identity.key ]; ! ls /etc/syncagent/services && ! ls /etc/syncagent/*.yaml")
 }

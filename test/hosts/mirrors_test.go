@@ -41,7 +41,7 @@ syncagent put /config/app/app.ini one`)
 	readMirrorDrift(r)
 	r.read("docs/mirror-services.md",
 		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
-		example{begins: "syncagent services remove", on: "web1", then: "web1: [ ! -e /etc/syncagent/mirror-web.env ] && [ -e /etc/ssl/web/tls.key ]"},
+		example{begins: "syncagent services remove", on: "web1", then: "web1: [ ! -e /etc/syncagent/services/mirror-web.yaml ] && [ -e /etc/ssl/web/tls.key ]"},
 	)
 
 	// nginx -t refuses a bad site, which stays out, and its repair goes through.
@@ -56,7 +56,7 @@ syncagent put /config/nginx/conf.d/app.conf 'server { listen 81; return 200 bett
 	readMirrorRules(r)
 
 	// A directory has one mirror, but single files share theirs.
-	web.must(`! syncagent mirror /config/app /etc/ssl/web --service other && [ ! -e /etc/syncagent/mirror-other.env ] &&
+	web.must(`! syncagent mirror /config/app /etc/ssl/web --service other && [ ! -e /etc/syncagent/services/mirror-other.yaml ] &&
 syncagent mirror /certs/web/tls.key /etc/ssl/one/tls.key --service key &&
 syncagent mirror /certs/web/tls.crt /etc/ssl/one/tls.crt --service crt`)
 

@@ -28,9 +28,9 @@ func TestPackage(t *testing.T) {
 syncagent put /certs/web/a kept
 syncagent mirror /certs/web /srv/web --service web
 syncagent mirror /certs/web /srv/broken --service broken
-echo SYNCAGENT_MIRROR_MODE=broken >>/etc/syncagent/mirror-broken.env
-sha256sum /etc/syncagent/* >/root/settings
-grep -v -e yaml -e env settings >identity
+sed -i 's/mode: pull/mode: broken/' /etc/syncagent/services/mirror-broken.yaml
+sha256sum /etc/syncagent/*.* /etc/syncagent/services/* >/root/settings
+grep -v yaml settings >identity
 grep -q identity.key identity`)
 
 	// A service that does not start again is systemd's to report, and no reason to leave the package half installed.
@@ -48,7 +48,7 @@ grep -q identity.key identity`)
 	h.must("! systemctl is-active syncagent syncagent-mirror@web")
 	h.must("! systemctl is-enabled syncagent syncagent-mirror@web")
 
-	const purge = "dpkg --purge syncagent; sha256sum --check --quiet identity; ! ls /etc/syncagent/*.yaml /etc/syncagent/*.env"
+	const purge = "dpkg --purge syncagent; sha256sum --check --quiet identity; ! ls /etc/syncagent/*.yaml && ! ls /etc/syncagent/services"
 	h.must(purge)
 
 	// The way back that the manual describes.

@@ -40,7 +40,7 @@ const servesBoth = `for name in www.example.com shop.example.org; do ` +
 // host joins while the first is off.
 func TestServices(t *testing.T) {
 	const (
-		settings = "/etc/syncagent/mirror-nginx.env"
+		settings = "/etc/syncagent/services/mirror-nginx.yaml"
 		starts   = "journalctl -o cat -u syncagent-services -u syncagent-mirror@nginx | grep -c '^Started syncagent.mirror.nginx'"
 	)
 	give := func(name string) string {
@@ -60,7 +60,7 @@ func TestServices(t *testing.T) {
 			then: "web1: syncagent hosts | grep -c ' ok ' | grep 3\nweb2: syncagent status | grep /syncagent/services\nweb3: syncagent status | grep /syncagent/services",
 		},
 		addsCertificates,
-		example{begins: "admin$ syncagent services show", then: all("grep -q TIMEOUT " + settings)},
+		example{begins: "admin$ syncagent services show", then: all("grep -q timeout: " + settings)},
 		example{begins: "admin$ sed '0,/nginx -t", then: all("! grep wrong "+settings) + "web1: syncagent hosts | grep -c ' ok ' | grep 3"},
 	)
 	t.Log("the page took", time.Since(began).Round(time.Second))

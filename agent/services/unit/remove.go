@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/systemd"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
 
@@ -27,14 +27,11 @@ type Printf func(format string, args ...any)
 
 // Remove stops a service and removes its settings. The files that it wrote stay, except a mirror's files with a TTL. Other mirrors may have
 // their place. It returns how many files it has removed.
-func (s *Service) Remove(ctx context.Context, warn Printf) (removed int, err error) {
+func (s *Stored) Remove(ctx context.Context, warn Printf) (removed int, err error) {
 	if err := Disable(ctx, s.Unit()); err != nil {
 		return 0, err
 	}
-	state, err := s.StateDir()
-	if err != nil {
-		return 0, err
-	}
+	state := s.StateDir()
 	if err := s.dropGenerations(state); err != nil { // first: while the settings are there, the command can be repeated
 		return 0, api.Errorf("file", "%s is stopped, but old copies of its files remain: %w", s.Unit(), err).
 			WithHint("fix that, and run this command again")
@@ -48,20 +45,17 @@ func (s *Service) Remove(ctx context.Context, warn Printf) (removed int, err err
 		s.nameExpiring(warn, state)
 	}
 	s.EndClaim(warn, state)
-	if err := os.Remove(s.File()); err != nil {
+	if err := s.RemoveSettings(); err != nil {
 		return 0, fmt.Errorf("remove the settings of %s: %w", s.Unit(), err)
 	}
 	return removed, nil
 }
 
-// Pulls reports whether a mirror with this --mode writes nothing to the store.
-func Pulls(mode string) bool { return mode == "" || mode == string(mirror.ModePull) }
-
 // removeExpiring removes the files with a TTL of a stopped mirror. One that publishes may have their only copy.
-func (s *Service) removeExpiring(state string) (removed int, err error) {
-	text, err := os.ReadFile(s.File())
-	if err != nil || s.Kind != Mirror || !Pulls(variableIn(text, s.VariableOf("mode"))) {
-		return 0, err
+func (s *Stored) removeExpiring(state string) (removed int, err error) {
+	m, isMirror := s.Settings.Entry.(*spec.Mirror)
+	if !isMirror || m.Mode != spec.Pull {
+		return 0, nil
 	}
 	for _, target := range s.Reported() {
 		n, failed := mirror.RemoveExpiring(state, path.Clean(s.From), target)
@@ -98,7 +92,7 @@ func ReportEnd(ctx context.Context, agent *client.Client, name string, dirs ...s
 	defer cancel()
 	present, _ := ReadAll() // callers have read them before
 	for _, dir := range dirs {
-		if slices.ContainsFunc(present, func(s Service) bool { return s.To == dir && s.Unit() != name }) {
+		if slices.ContainsFunc(present, func(s Stored) bool { return s.To == dir && s.Unit() != name }) {
 			continue // the agent must still miss that one while it is stopped
 		}
 		gone := &apiv1.ReportMirrorRequest{Id: name[:min(len(name), maxReportID)], Ended: true, Mirror: &apiv1.Mirror{Prefix: "/", Dir: dir}}
@@ -126,11 +120,8 @@ func (s *Service) DefaultState() string {
 	return JournalsBelow(filepath.Join(State, s.Name))
 }
 
-// StateDir returns the state directory of a service that has its file.
-func (s *Service) StateDir() (string, error) {
-	text, err := os.ReadFile(s.File())
-	return cmp.Or(variableIn(text, s.VariableOf("state-dir")), s.DefaultState()), err
-}
+// StateDir returns the state directory of the service.
+func (s *Stored) StateDir() string { return cmp.Or(s.Settings.StateDir, s.DefaultState()) }
 
 // dropGenerations removes the old generations of a stopped service.
 func (s *Service) dropGenerations(state string) (err error) {

@@ -61,11 +61,21 @@ func (env *Env) readEnvironment(cmd *cobra.Command) error {
 	return nil
 }
 
+const emptyKey = "empty" // among the annotations of a command
+
+// AcceptEmptyArguments lets the present run of a command have empty arguments. Its check of the arguments calls it.
+func AcceptEmptyArguments(cmd *cobra.Command) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[emptyKey] = "true"
+}
+
 // checkEmpty refuses empty arguments and flags. Nobody types them: they come from a variable that is not set or a command that
 // failed, and an empty prefix would mean the whole store, an empty condition none.
 func checkEmpty(cmd *cobra.Command, words []string) error {
 	for i, word := range words {
-		if name := argumentName(cmd, i); word == "" && name != "VALUE" {
+		if name := argumentName(cmd, i); word == "" && name != "VALUE" && cmd.Annotations[emptyKey] == "" {
 			f := Usagef("%s is empty: is the variable for it set?", name)
 			if (name == "PREFIX" || name == "PATH") && strings.Contains(cmd.Use, "PREFIX") {
 				return f.WithHint("write / for the whole store")

@@ -64,6 +64,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 			servicescmd.Show(env),
 			servicescmd.Enable(env),
 			servicescmd.Disable(env),
+			servicescmd.Convert(env),
 			servicescmd.Follow(env),
 			mirrorcmd.ServicesRemove(env),
 		),

@@ -8,6 +8,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
+	"syncagent/sync/spec"
 )
 
 const inside = "from inside the container"
@@ -34,7 +35,9 @@ func write(t *testing.T, dir, name, text string) string {
 }
 
 func ofFlags(flags map[string]string) []Warning {
-	return InService("web", func(name string) string { return flags[name] })
+	m := &spec.Mirror{}
+	_, _ = unit.SetFlags(m, flags) // texts only
+	return InService("web", m)
 }
 
 func TestReloadsAndProbes(t *testing.T) {

@@ -7,14 +7,19 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/stall"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
-// InService returns the warnings for a mirror or template service. Flag returns the value of one of its flags, or nothing.
-func InService(title string, flag func(name string) string) []Warning {
-	found := inChange(title, &config.ChangeConfig{OnChange: byShell(flag("on-change")), Probe: byShell(flag("probe"))})
-	if dir := flag("triggers-dir"); dir != "" {
-		found = append(found, inTriggers(dir)...)
+// InService returns the warnings for a mirror or template service.
+func InService(title string, e spec.Entry) []Warning {
+	m, isMirror := e.(*spec.Mirror)
+	if !isMirror {
+		m = e.(*spec.Template).AsMirror("")
+	}
+	found := inChange(title, &spec.ChangeConfig{OnChange: byShell(spec.ShellLine(m.OnChange)), Probe: byShell(spec.ShellLine(m.Probe))})
+	if m.TriggersDir != "" {
+		found = append(found, inTriggers(m.TriggersDir)...)
 	}
 	return found
 }
@@ -44,7 +49,7 @@ func OnHost(cfg *config.Config) []Warning {
 	}
 	services, _ := unit.ReadAll()
 	for _, s := range services {
-		found = append(found, InService(s.Unit(), s.ReadFlag)...)
+		found = append(found, InService(s.Unit(), s.Settings.Entry)...)
 	}
 	return found
 }

@@ -24,7 +24,6 @@ import (
 	"syncagent/internal/interrupt"
 	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
 	"syncagent/internal/shell"
 )
 
@@ -183,7 +182,8 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	as := cmp.Or(o.format, exportFormat(dest))
 	var above map[string]bool
 	total := 0 // unknown
-	if o.format == "" && strings.HasSuffix(dest, ".env") && len(safepath.Existing(dest)) == 0 {
+	_, missing := os.Lstat(dest)
+	if o.format == "" && strings.HasSuffix(dest, ".env") && missing != nil {
 		env.Warn("%s becomes a directory; for a file of variables, add --format env", dest)
 	}
 	if as != formatJSON && as != formatEnv {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"syncagent/agent/config"
 	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
@@ -132,9 +133,7 @@ func (f *fleet) unitFile(name string) string { return filepath.Join(f.dir, "runn
 // hasService gives the subject a mirror service that runs, and has a file.
 func hasService(tr *trial) {
 	s := unit.Service{Kind: unit.Mirror, Name: tr.name, From: tr.prefix(), To: tr.file("out")}
-	text, err := s.Text(nil)
-	must(tr.t, err)
-	must(tr.t, os.WriteFile(s.File(), []byte(text), 0o600))
+	must(tr.t, s.Write(tr.t.Context(), config.Service{Entry: s.NewEntry()}))
 	must(tr.t, os.WriteFile(tr.unitFile(s.Unit()), nil, 0o600))
 	tr.write("out/sec/b", secondRound["sec/b"])
 }

@@ -20,9 +20,9 @@ func TestUpgradeKeepsAnExplicitFalseAndRunsNoCommand(t *testing.T) {
   destination: '`+f.top+`/{self}/srv/list', on_change: 'echo run >> $HOME/runs'}]}`), 0o600))
 	f.do("services", "apply", file, "--wait", "all")
 	m := f.hosts[0]
-	settings := m.dir + "/units/render-list.env"
+	settings := m.dir + "/units/services/render-list.yaml"
 	m.powerOff()
-	flag := regexp.MustCompile(`(?m)^.*STRICT_EXPIRY.*\n|,"strict-expiry":"false"`)
+	flag := regexp.MustCompile(`    strict_expiry: false(\n|\\n)`)
 	for _, name := range []string{settings, m.dir + "/state/memory.json"} {
 		text, err := os.ReadFile(name)
 		if err != nil || !flag.Match(text) {

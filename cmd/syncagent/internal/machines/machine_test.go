@@ -142,21 +142,11 @@ func (m *machine) start(name string) {
 		cmd = m.command("services", "follow")
 	}
 	if kind, instance, is := strings.Cut(strings.TrimPrefix(name, "syncagent-"), "@"); is {
-		file := fmt.Sprintf("%s/units/%s-%s.env", m.dir, kind, instance)
-		s, err := unit.Read(file)
-		if err != nil {
-			return
-		}
-		cmd = m.command(kind, s.From, s.To)
+		cmd = m.command(kind, "", "")
 		if kind == unit.Render {
 			cmd.Args = append(cmd.Args, "--follow")
 		}
-		text, _ := os.ReadFile(file)
-		for line := range strings.Lines(string(text)) {
-			if variable, value, has := strings.Cut(strings.TrimSuffix(line, "\"\n"), `="`); has {
-				cmd.Env = append(cmd.Env, variable+"="+unit.Unescape(value))
-			}
-		}
+		cmd.Env = append(cmd.Env, fmt.Sprintf("XDG_STATE_HOME=%s/syncagent-%s/%s", m.dir, kind, instance))
 	}
 	log, err := os.OpenFile(m.dir+"/log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err == nil {
@@ -203,10 +193,12 @@ func (m *machine) boot() {
 func (m *machine) units() (all []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	files, _ := filepath.Glob(m.dir + "/units/*.env")
+	files, _ := filepath.Glob(m.dir + "/units/services/*.yaml")
 	for _, file := range files {
-		s, _ := unit.Read(file)
 		text, _ := os.ReadFile(file)
+		settings, _ := config.ParseService(file, text)
+		_, name, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), ".yaml"), "-")
+		s := unit.Of(name, settings.Entry)
 		runs := m.running[s.Unit()] != nil && m.enabled[s.Unit()]
 		all = append(all, fmt.Sprintln(s.Name, s.From, filepath.Base(s.To), "runs:", runs, "breaks:", strings.Contains(string(text), "$HOST")))
 	}

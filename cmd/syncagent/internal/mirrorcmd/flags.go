@@ -25,6 +25,7 @@ import (
 type fileFlags struct {
 	stateDir string
 	service  string // empty: the command runs by itself
+	stored   bool   // the settings come from the file of the service that this process is
 	signOff  bool
 	yes      bool           // a service may lose one of its protections
 	cmd      *cobra.Command // that has the flags
@@ -131,7 +132,7 @@ func newSetup(env *cli.Env, f *fileFlags) (s mirrors.Setup, err error) {
 	if err := f.keepFromCommands(); err != nil {
 		return s, err
 	}
-	s.Shell, s.Service, s.SignOff = true, unit.OwnName(), f.signOff
+	s.Shell, s.Service, s.SignOff = true, unit.Own().Name, f.signOff
 	s.Poll = env.Program.Poll
 	s.StateDir, err = f.journalDir()
 	if err != nil {
@@ -142,7 +143,7 @@ func newSetup(env *cli.Env, f *fileFlags) (s mirrors.Setup, err error) {
 }
 
 // keepFromCommands removes variables that set this mirror's flags from the environment of its commands, which may call syncagent mirror
-// or render themselves. A service has all its flags as variables, and passes on none: with its --mode both, such a call would publish.
+// or render themselves. A service may have flags as variables, and passes on none: with its --mode both, such a call would publish.
 // Elsewhere the user has exported them, perhaps for that call too. Only those of commands go, or the call would run them without end.
 func (f *fileFlags) keepFromCommands() error {
 	if f.cmd == nil { // no flags were read
@@ -152,7 +153,7 @@ func (f *fileFlags) keepFromCommands() error {
 	for field := range reflect.TypeFor[config.ChangeConfig]().Fields() {
 		names = append(names, spec.FlagName(field.Tag.Get("yaml")))
 	}
-	if unit.OwnName() != "" {
+	if unit.Own().Name != "" {
 		f.cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
 	}
 	for _, name := range names {

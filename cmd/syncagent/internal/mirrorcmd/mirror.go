@@ -53,7 +53,7 @@ func (f *mirrorOptions) onThisHost(name *hostName, prefix, dir *string) error {
 func (f *mirrorOptions) follows() bool { return !f.once && !f.dryRun && f.service == "" }
 
 // writes reports whether this process changes files.
-func (f *mirrorOptions) writes() bool { return !f.dryRun && f.service == "" }
+func (f *mirrorOptions) writes() bool { return !f.dryRun && f.service == "" && !f.settings.Paused }
 
 // newMirrorOptions returns the options with the defaults that the help shows.
 func newMirrorOptions() (f mirrorOptions) {
@@ -82,6 +82,7 @@ The mirror runs until it is interrupted, and removes only files that it wrote.`,
 
   # Write a single file, once
   syncagent mirror /conf/motd /etc/motd --once`,
+		Args: f.orAsService(cli.Args(2, "PREFIX", "DIR")),
 		RunE: cli.RunWith(env, runMirror, &f),
 	}
 	fl := cmd.Flags()
@@ -91,7 +92,13 @@ The mirror runs until it is interrupted, and removes only files that it wrote.`,
 	return cmd
 }
 
-func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions) error {
+func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions) (err error) {
+	if f.stored {
+		args, err = f.load(env, &f.settings)
+	}
+	if err != nil {
+		return err
+	}
 	if err := cli.CheckOrder("mirror", args[0], args[1]); err != nil {
 		return err
 	}
@@ -199,7 +206,7 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 		return err
 	}
 	warnOfStoredModes(ctx, env, client, &f, m)
-	return startService(env, f.fileFlags, name, from, to, claim{path: m.Status().Dir, directory: f.file == "", grows: f.unshares})
+	return startService(env, f.fileFlags, &f.settings, name, from, to, claim{path: m.Status().Dir, directory: f.file == "", grows: f.unshares})
 }
 
 // openMirror is newMirror for a prefix or a single value, in a place that is allowed. For a value it changes f; see singleFile.
@@ -307,6 +314,7 @@ func (f *mirrorOptions) checkTarget(env *cli.Env, target string) error {
 
 // checkPlace refuses files in a place that is taken, or that the agent of this host uses.
 func checkPlace(env *cli.Env, path string, taken ...string) error {
+	taken = append(taken, config.ServicesDir)
 	if cfg, err := env.LoadConfig(nil); err == nil {
 		taken = append(taken, cfg.OwnFiles()...)
 	}

@@ -58,12 +58,12 @@ that of Go's text/template, with the functions of consul-template or confd.`,
 
   # Convert a configuration of consul-template
   syncagent render --from-config consul-template.hcl`,
-		Args: func(cmd *cobra.Command, words []string) error {
+		Args: f.orAsService(func(cmd *cobra.Command, words []string) error {
 			if f.fromConfig != "" {
 				return cli.Args(0)(cmd, words)
 			}
 			return cli.Args(2, "TEMPLATE")(cmd, words)
-		},
+		}),
 		RunE: cli.RunWith(env, runRender, &f),
 	}
 	fl := cmd.Flags()
@@ -76,7 +76,13 @@ that of Go's text/template, with the functions of consul-template or confd.`,
 	return cmd
 }
 
-func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions) error {
+func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions) (err error) {
+	if f.stored {
+		args, err = f.load(env, &f.template)
+	}
+	if err != nil {
+		return err
+	}
 	if f.fromConfig != "" {
 		env.IgnoredExcept("--from-config only converts", "from-config")
 		return printPeerTemplates(env, f.fromConfig)
@@ -236,7 +242,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 				return cli.ReadFailure("template", from, err)
 			}
 		}
-		return startService(env, f.fileFlags, host, from, file, claim{path: m.Template().Path()})
+		return startService(env, f.fileFlags, t, host, from, file, claim{path: m.Template().Path()})
 	}
 	file = m.Template().Path()
 	ctx, cancel := env.WithStreamTimeout(ctx)

@@ -1,26 +1,26 @@
 package mirrorcmd
 
 import (
-	"encoding/json"
-	"os"
+	"cmp"
+	"errors"
 	"path"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
-	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/shell"
+	"syncagent/sync/spec"
 )
 
 // startService has systemd run a command from now on, whose flags are known to be valid.
-func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, target claim) error {
+func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, from, to string, target claim) error {
 	cmd, name := f.cmd, f.service
 	s := unit.Service{Kind: cmd.Name(), Name: name, From: from, To: to}
 	if err := unit.CheckName("--service", name); err != nil {
@@ -40,22 +40,25 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	if env.GivenGlobal("timeout") {
 		env.Warn("--timeout has no effect on the service: --command-timeout limits its commands")
 	}
-	text, err := serviceText(&s, cmd)
+	settings, err := serviceSettings(&s, cmd, flags)
 	if err != nil {
 		return err
 	}
-	containers.Warn(env, containers.InService(s.Unit(), func(name string) string { return flagValue(cmd, name) }))
-	old, err := unit.Read(s.File())
+	containers.Warn(env, containers.InService(s.Unit(), settings.Entry))
+	old, err := s.Read()
 	exists := err == nil
 	if old.OfGroup {
-		return errOfGroup(&old)
+		return errOfGroup(&old.Service)
 	}
-	if exists && (old.From != from || old.To != to) {
+	if exists && old.From != "" && (old.From != from || old.To != to) {
 		return api.Errorf(api.CodePrecondition, "%s exists, and keeps %s equal to %s", s.Unit(), old.To, old.From).
 			WithHint("choose another name, or run this first: syncagent services remove %s", shell.Quote(s.Unit()))
 	}
-	before, _ := os.ReadFile(s.File()) // a new service has none
-	if err := confirmLosses(env, f, &s, unit.Variables(string(before)), unit.Variables(text)); err != nil {
+	var changes []spec.Difference
+	if exists {
+		changes = differences(old.Settings, settings)
+	}
+	if err := confirmLosses(env, f, &s, changes); err != nil {
 		return err
 	}
 	status, away := cli.Ask(cmd.Context(), env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
@@ -70,13 +73,10 @@ func startService(env *cli.Env, f fileFlags, host *hostName, from, to string, ta
 	if _, err := systemd.Ctl(cmd.Context(), "--quiet", "enable", s.Unit()); err != nil {
 		return err
 	}
-	// A command may hold a secret.
-	if err := userfile.Write(s.File(), []byte(text), 0o600); err != nil {
+	if err := s.Write(cmd.Context(), settings); err != nil {
 		return err
 	}
-	if exists {
-		noteReplaced(env, cmd, &s, unit.Variables(string(before)), unit.Variables(text))
-	}
+	noteReplaced(env, &s, changes)
 	restart := []string{"restart", s.Unit()}
 	if away != nil {
 		env.Warn("%s waits for the agent of this host: %s", s.Unit(), cli.Classify(cmd.Context(), away).Message)
@@ -98,9 +98,7 @@ func stateOfService(prefix, dir string) string {
 		if s.Kind != unit.Mirror || path.Clean(s.From) != prefix || filepath.Clean(s.To) != dir {
 			continue
 		}
-		if state, err := s.StateDir(); err == nil {
-			return state
-		}
+		return s.StateDir()
 	}
 	return ""
 }
@@ -111,36 +109,29 @@ func errOfGroup(s *unit.Service) error {
 		WithHint("change it for the group: syncagent services apply FILE; `syncagent services disable` leaves the services of this host to you")
 }
 
-// serviceText returns the text of the service's file: the arguments, and the flags of this command that say what it does.
-func serviceText(s *unit.Service, cmd *cobra.Command) (text string, err error) {
-	var flags []unit.Variable
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		switch {
-		case !f.Changed || f.Name == "service" || f.Name == "follow" || f.Name == "reveal" || f.Name == "yes":
-		case f.Name == "once" || f.Name == "dry-run":
-			err = cli.Usagef("--%s and --service exclude each other", f.Name)
-		default:
-			flags = append(flags, unit.Variable{Name: cli.VariableOf(cmd, f), Value: variableText(f)})
-		}
-	})
-	if err != nil {
-		return "", err
-	}
-	return s.Text(flags)
-}
-
-// variableText returns the value of a flag as its variable has it.
-func variableText(f *pflag.Flag) string {
-	if list, ok := f.Value.(pflag.SliceValue); ok {
-		text, _ := json.Marshal(list.GetSlice()) // texts only
-		return string(text)
-	}
-	if kind, _ := pflag.UnquoteUsage(f); kind == "DIR" {
-		if dir, err := filepath.Abs(f.Value.String()); err == nil {
-			return dir
+// serviceSettings returns what the service's file gets: the arguments, and the settings of those flags that the user has given.
+func serviceSettings(s *unit.Service, cmd *cobra.Command, flags spec.Entry) (settings config.Service, err error) {
+	for _, name := range []string{"once", "dry-run"} {
+		if cmd.Flags().Changed(name) {
+			return settings, cli.Usagef("--%s and --service exclude each other", name)
 		}
 	}
-	return f.Value.String()
+	settings = config.Service{Entry: s.NewEntry(), SignOff: flagValue(cmd, "sign-off") == "true"}
+	if cmd.Flags().Changed("state-dir") {
+		settings.StateDir, err = filepath.Abs(flagValue(cmd, "state-dir"))
+	}
+	given := spec.Settings(flags)
+	for i, setting := range spec.Settings(settings.Entry) {
+		if setting.Tag.Get("flag") == "" || !cmd.Flags().Changed(spec.FlagName(setting.Key)) {
+			continue
+		}
+		setting.Take(given[i])
+		if setting.Tag.Get("path") == "true" {
+			path, failed := filepath.Abs(setting.Text())
+			err = errors.Join(err, failed, setting.Set(path))
+		}
+	}
+	return settings, cmp.Or(err, s.Check(settings))
 }
 
 // flagValue returns the value of a flag, or nothing if the command lacks that flag.

@@ -37,11 +37,11 @@ func (c claim) check(ctx context.Context, env *cli.Env, s *unit.Service, host *h
 			continue
 		}
 		other.To = host.expand(other.To)
-		if c.competes(ctx, s, &other) {
+		if c.competes(ctx, s, &other.Service) {
 			return api.Errorf(api.CodeInUse, "%s already has the service %s", c.path, other.Unit()).
 				WithHint("to change that service, use its name; or run this first: syncagent services remove %s", shell.Quote(other.Unit()))
 		}
-		if dir := directoryOf(&other); c.encloses(dir) {
+		if dir := directoryOf(&other.Service); c.encloses(dir) {
 			return c.halts(dir).WithHint("mirror single files or other subdirectories there, or run this first: syncagent services remove %s\n%s",
 				shell.Quote(other.Unit()), hintSharing)
 		}

@@ -22,7 +22,7 @@ func makeService(t *testing.T, name, args string) (installed bool, says string) 
 	var stderr strings.Builder
 	words := append([]string{"mirror", "--socket", unit.State + "/none", "--service", name}, strings.Fields(args)...)
 	mirrorProgram.Run(t.Context(), words, strings.NewReader(""), io.Discard, &stderr)
-	return len(safepath.Existing(unit.Files+"/mirror-"+name+".env")) > 0, stderr.String()
+	return len(safepath.Existing(unit.Files+"/services/mirror-"+name+".yaml")) > 0, stderr.String()
 }
 
 func TestServiceThatWouldHaltAnotherIsNotInstalled(t *testing.T) {

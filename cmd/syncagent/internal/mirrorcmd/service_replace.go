@@ -2,37 +2,41 @@ package mirrorcmd
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
+	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/sync/spec"
 )
 
-// protections are the flags without which files may become readable or unreadable, be overwritten, or go live untested.
-var protections = []string{"file-mode", "mode", "owner", "group", "check", "probe"}
+// protections are the settings without which files may become readable or unreadable, be overwritten, or go live untested.
+var protections = []string{"file_mode", "mode", "owner", "group", "check", "probe"}
 
-// precautions are the flags without which a change may never be loaded, or a bad one may stay or spread.
-var precautions = []string{"rollback", "waves", "on-change", "triggers-dir"}
+// precautions are the settings without which a change may never be loaded, or a bad one may stay or spread.
+var precautions = []string{"rollback", "waves", "on_change", "triggers_dir", "paused"}
 
 const replacesAll = "--service replaces all settings: to keep one, run the command again with its flag"
 
-// confirmLosses fails if the new variables of a service lack one of its protections, unless the user agrees.
-func confirmLosses(env *cli.Env, f fileFlags, s *unit.Service, before, after map[string]string) error {
+// differences returns how the settings of a service change, sorted by their flags.
+func differences(old, next config.Service) []spec.Difference {
+	all := spec.Diff(old.Entry, next.Entry)
+	all = append(all, spec.Difference{Key: "state_dir", Old: old.StateDir, New: next.StateDir})
+	word := map[bool]string{true: "true"}
+	all = append(all, spec.Difference{Key: "sign_off", Old: word[old.SignOff], New: word[next.SignOff]})
+	slices.SortFunc(all, func(a, b spec.Difference) int { return strings.Compare(spec.FlagName(a.Key), spec.FlagName(b.Key)) })
+	return slices.DeleteFunc(all, func(d spec.Difference) bool { return d.Old == d.New })
+}
+
+// confirmLosses fails if a service loses one of its protections, unless the user agrees.
+func confirmLosses(env *cli.Env, f fileFlags, s *unit.Service, changes []spec.Difference) error {
 	var lost []string
-	for _, name := range protections {
-		flag := f.cmd.Flags().Lookup(name)
-		if flag == nil { // a template has no direction
-			continue
-		}
-		variable := cli.VariableOf(f.cmd, flag)
-		old := before[variable]
-		if old != "" && old != flag.DefValue && after[variable] == "" {
-			lost = append(lost, settingText(flag, old))
+	for _, key := range protections {
+		for _, d := range changes {
+			if d.Key == key && d.New == "" && !f.cmd.Flags().Changed(spec.FlagName(key)) {
+				lost = append(lost, settingText(d, d.Old))
+			}
 		}
 	}
 	if len(lost) == 0 || f.yes {
@@ -45,30 +49,22 @@ func confirmLosses(env *cli.Env, f fileFlags, s *unit.Service, before, after map
 	return env.Confirm(false, question)
 }
 
-// noteReplaced prints how the variables of a service have changed. --service replaces all of them, which is easy to forget.
-func noteReplaced(env *cli.Env, cmd *cobra.Command, s *unit.Service, before, after map[string]string) {
-	flags := map[string]*pflag.Flag{}
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { flags[cli.VariableOf(cmd, f)] = f })
-	all := maps.Clone(before)
-	maps.Copy(all, after)
+// noteReplaced prints how the settings of a service have changed. --service replaces all of them, which is easy to forget.
+func noteReplaced(env *cli.Env, s *unit.Service, changes []spec.Difference) {
 	warned := false
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		old, next, flag := before[name], after[name], flags[name]
+	for _, d := range changes {
 		switch {
-		case old == next:
-		case flag == nil:
-			env.Note("%s loses the variable %s", s.Unit(), name)
-		case old == "":
-			env.Note("%s gets %s", s.Unit(), settingText(flag, next))
-		case next != "" && isCommand(flag):
-			env.Note("%s gets another --%s", s.Unit(), flag.Name)
-		case next != "":
-			env.Note("%s gets %s instead of %s", s.Unit(), settingText(flag, next), old)
-		case slices.Contains(precautions, flag.Name):
-			env.Warn("%s loses %s", s.Unit(), settingText(flag, old))
+		case d.Old == "":
+			env.Note("%s gets %s", s.Unit(), settingText(d, d.New))
+		case d.New != "" && d.Command:
+			env.Note("%s gets another %s", s.Unit(), settingText(d, d.New))
+		case d.New != "":
+			env.Note("%s gets %s instead of %s", s.Unit(), settingText(d, d.New), d.Old)
+		case slices.Contains(precautions, d.Key):
+			env.Warn("%s loses %s", s.Unit(), settingText(d, d.Old))
 			warned = true
 		default:
-			env.Note("%s loses %s", s.Unit(), settingText(flag, old))
+			env.Note("%s loses %s", s.Unit(), settingText(d, d.Old))
 		}
 	}
 	if warned {
@@ -76,15 +72,10 @@ func noteReplaced(env *cli.Env, cmd *cobra.Command, s *unit.Service, before, aft
 	}
 }
 
-// settingText returns a flag with its value. It leaves out the text of a command, which may hold a secret.
-func settingText(flag *pflag.Flag, value string) string {
-	if isCommand(flag) || value == flag.NoOptDefVal {
-		return "--" + flag.Name
+// settingText returns the flag of a setting with a value. It leaves out the text of a command, which may hold a secret.
+func settingText(d spec.Difference, value string) string {
+	if d.Command || value == "true" {
+		return "--" + spec.FlagName(d.Key)
 	}
-	return "--" + flag.Name + "=" + value
-}
-
-func isCommand(flag *pflag.Flag) bool {
-	_, is := flag.Value.(*shellLine)
-	return is
+	return "--" + spec.FlagName(d.Key) + "=" + value
 }

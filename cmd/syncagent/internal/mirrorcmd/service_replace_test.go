@@ -21,13 +21,13 @@ func TestReplacedServiceNamesWhatChanges(t *testing.T) {
 		{"", "--file-mode 0640 --on-change secret3 --check secret2 --rollback", []string{
 			"gets --file-mode=0640 instead of 0600", "gets another --on-change", "gets --rollback", "loses --splay=1s",
 		}},
-		{"TOKEN=secret4\n SYNCAGENT_MIRROR_OWNER='shop'\n", "-y --on-change secret3 --rollback", []string{
-			"loses --check", "loses --file-mode=0640", "loses --owner=shop", "loses the variable TOKEN",
+		{"    owner: shop\n", "-y --on-change secret3 --rollback", []string{
+			"loses --check", "loses --file-mode=0640", "loses --owner=shop",
 		}},
-		{"TOKEN=secret4\n", "", []string{"warning: loses --on-change", "warning: loses --rollback", "loses the variable TOKEN"}},
+		{"sign_off: true\n", "", []string{"warning: loses --on-change", "warning: loses --rollback", "loses --sign-off"}},
 	} {
-		if text, err := os.ReadFile(unit.Files + "/mirror-web.env"); err == nil {
-			if err := os.WriteFile(unit.Files+"/mirror-web.env", append(text, step.typed...), 0o600); err != nil {
+		if text, err := os.ReadFile(unit.Files + "/services/mirror-web.yaml"); err == nil {
+			if err := os.WriteFile(unit.Files+"/services/mirror-web.yaml", append(text, step.typed...), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -49,14 +49,14 @@ func TestServiceLosesNoProtectionWithoutYes(t *testing.T) {
 	dir := t.TempDir()
 	for flag, protects := range map[string]bool{
 		"--file-mode=0600": true, "--mode=push": true, "--owner=0": true, "--group=0": true, "--check=secret": true, "--probe=secret": true,
-		"--mode=pull": false, "--on-change=secret": false, "--exclude=a": false,
+		"--mode=pull --splay=1s": false, "--on-change=secret": false, "--exclude=a": false,
 	} {
 		makeService(t, "web", "/a "+dir+" -y "+flag)
-		before, _ := os.ReadFile(unit.Files + "/mirror-web.env")
+		before, _ := os.ReadFile(unit.Files + "/services/mirror-web.yaml")
 		_, says := makeService(t, "web", "/a "+dir)
-		after, _ := os.ReadFile(unit.Files + "/mirror-web.env")
+		after, _ := os.ReadFile(unit.Files + "/services/mirror-web.yaml")
 		stays, asks := string(before) == string(after), strings.Contains(says, "add -y")
-		if stays != protects || asks != protects || strings.Contains(says, "secret") || strings.Contains(string(before), "YES") {
+		if stays != protects || asks != protects || strings.Contains(says, "secret") || strings.Contains(string(before), "yes") {
 			t.Errorf("without %s, the service stays: %v: %s", flag, stays, says)
 		}
 	}

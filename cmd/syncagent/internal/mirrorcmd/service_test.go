@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,11 +15,11 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
@@ -32,45 +33,35 @@ import (
 // mirrorProgram has only the commands under test.
 var mirrorProgram = cli.Program{AddCommands: func(env *cli.Env, root *cobra.Command) { root.AddCommand(Mirror(env), Render(env)) }}
 
-// TestServiceHasTheFlags holds that a service gets the flags of its command, as the variables in its file set them.
+// TestServiceHasTheFlags holds that a service runs with the flags of the command that has made it.
 func TestServiceHasTheFlags(t *testing.T) {
+	fakeSystemd(t)
 	given := []string{
-		"--on-change", `printf "%s\n" '$x' \\ >/dev/null; : # not "the end"`, "--check", "first line\nsecond line", "--exclude", "*.bak", "--exclude", "a b",
-		"--debounce", "1s", "--command-timeout", "1m30s", "--max-delete", "20%", "--file-mode", "0600", "--preserve-mode", "--rollback", "--triggers-dir", "/etc/t",
-		"--owner", " x ", "--waves", "1,10%,all", "--hold", "20s", "--service", "web",
+		"--on-change", `printf "%s\n" '$x', \\ >/dev/null; : # not "the end"`, "--check", "first\tline\nsecond line", "--exclude", "*.bak", "--exclude", "a b",
+		"--debounce", "1s", "--command-timeout", "1m30s", "--max-delete", "20%", "--file-mode", "0600", "--preserve-mode=false", "--rollback", "--triggers-dir", "/etc/t",
+		"--owner", " x ", "--waves", "1,10%,all", "--hold", "20s", "--strict-expiry=false", "--state-dir", "/var/own", "--sign-off", "--service", "web",
 	}
-	typed, _, _ := mirrorProgram.Root().Find([]string{"mirror"})
-	if err := typed.ParseFlags(given); err != nil {
-		t.Fatal(err)
-	}
+	typed, cmd := newMirrorOptions(), &cobra.Command{}
+	typed.add(&cli.Env{}, cmd, &typed.settings)
 	s := unit.Service{Kind: "mirror", Name: "web", From: "/certs/web", To: `/etc/a "b" $c`}
-	text, err := serviceText(&s, typed)
-	if err != nil {
+	err := cmd.ParseFlags(given)
+	settings, invalid := serviceSettings(&s, cmd, &typed.settings)
+	if err := errors.Join(err, invalid, s.Write(t.Context(), settings)); err != nil {
 		t.Fatal(err)
 	}
 
-	started, _, _ := mirrorProgram.Root().Find([]string{"mirror"})
-	for _, line := range strings.Split(strings.TrimSuffix(text, "\"\n"), "\"\n") {
-		name, value, _ := strings.Cut(line, `="`)
-		t.Setenv(name, unit.Unescape(value))
+	t.Setenv("XDG_STATE_HOME", "/var/lib/syncagent-mirror/web")
+	t.Setenv("PREFIX", "")
+	t.Setenv("DIR", "")
+	started := newMirrorOptions()
+	started.settings.FileMode, started.settings.Group = 0o644, "adm" // from the variables of a drop-in
+	args, err := started.load(&cli.Env{}, &started.settings)
+	typed.settings.Prefix, typed.settings.Dir, typed.settings.Group = s.From, s.To, "adm"
+	if err != nil || !slices.Equal(args, []string{s.From, s.To}) || !reflect.DeepEqual(started.settings, typed.settings) {
+		t.Errorf("%q, %v: it starts with\n%+v, not\n%+v", args, err, started.settings, typed.settings)
 	}
-	if err := cli.SetFromEnvironment(started); err != nil {
-		t.Error(err)
-	}
-	typed.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if got := started.Flags().Lookup(f.Name); f.Name != "service" && got.Value.String() != f.Value.String() {
-			t.Errorf("--%s %q is %q in the service", f.Name, f.Value, got.Value)
-		}
-	})
-
-	file := filepath.Join(t.TempDir(), "mirror-web.env")
-	for _, text := range []string{text, "# of a user\nDIR='/etc/a \"b\" $c'\n PREFIX=/certs/web \n"} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := unit.Read(file); err != nil || got != s {
-			t.Errorf("read %+v, %v from\n%s", got, err, text)
-		}
+	if started.stateDir != "/var/own" || !started.signOff || os.Getenv("DIR") != s.To {
+		t.Errorf("it starts with %+v, and DIR=%s", started.fileFlags, os.Getenv("DIR"))
 	}
 }
 
@@ -103,7 +94,7 @@ type mirroringAgent struct {
 
 func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
 	r := &apiv1.StatusResponse{NotSynced: a.isNew}
-	if len(safepath.Existing(filepath.Join(unit.Files, "mirror-first.env"))) > 0 {
+	if len(safepath.Existing(filepath.Join(unit.Files, "services/mirror-first.yaml"))) > 0 {
 		r.Mirrors = []*apiv1.Mirror{{Dir: a.dir, Prefix: "/a", Mode: "pull", State: "ok", Files: 1}}
 	}
 	return connect.NewResponse(r), nil
@@ -159,8 +150,8 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 			t.Errorf("%s: %s", step.args, &stderr)
 		}
 	}
-	text, err := os.ReadFile(filepath.Join(unit.Files, "mirror-first.env"))
-	if err != nil || !strings.Contains(string(text), "600") || len(safepath.Existing(filepath.Join(unit.Files, "mirror-second.env"))) > 0 {
+	text, err := os.ReadFile(filepath.Join(unit.Files, "services/mirror-first.yaml"))
+	if err != nil || !strings.Contains(string(text), "600") || len(safepath.Existing(filepath.Join(unit.Files, "services/mirror-second.yaml"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
 	}
 }
@@ -280,8 +271,8 @@ func TestRemovedTemplateNamesItsValuesWithATTL(t *testing.T) {
 	agent.Set(&apiv1.Entry{Path: "/a/lasting", Version: version})
 	agent.Set(&apiv1.Entry{Path: "/a/token", Version: version, Mode: new(uint32(0o600)), Expires: timestamppb.New(time.Now().Add(time.Hour))})
 	s := unit.Service{Kind: unit.Render, Name: "web", From: dir + "/in", To: dir + "/out"}
-	settings, err := s.Text([]unit.Variable{{Name: s.VariableOf("state-dir"), Value: state}})
-	err = errors.Join(err, os.WriteFile(s.File(), []byte(settings), 0o600), os.WriteFile(s.From, []byte(`a={{key "/a/lasting"}}{{key "/a/token"}}`), 0o600))
+	err := s.Write(t.Context(), config.Service{Entry: s.NewEntry(), StateDir: state})
+	err = errors.Join(err, os.WriteFile(s.From, []byte(`a={{key "/a/lasting"}}{{key "/a/token"}}`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,12 +44,12 @@ func runServices(ctx context.Context, env *cli.Env, _ []string) error {
 	if err != nil {
 		return err
 	}
-	state := map[unit.Service]string{}
+	state := map[string]string{}
 	for i, word := range strings.Fields(out) {
-		state[all[i]] = word
+		state[all[i].Unit()] = word
 	}
-	cli.ShowTable(env, all, func(s unit.Service) any {
-		return map[string]string{"unit": s.Unit(), "state": state[s], "from": s.From, "to": s.To}
-	}, []string{"UNIT", "STATE", "FROM", "TO"}, func(s unit.Service) []string { return []string{s.Unit(), state[s], s.From, s.To} })
+	cli.ShowTable(env, all, func(s unit.Stored) any {
+		return map[string]string{"unit": s.Unit(), "state": state[s.Unit()], "from": s.From, "to": s.To}
+	}, []string{"UNIT", "STATE", "FROM", "TO"}, func(s unit.Stored) []string { return []string{s.Unit(), state[s.Unit()], s.From, s.To} })
 	return nil
 }

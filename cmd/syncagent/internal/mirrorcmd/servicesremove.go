@@ -35,7 +35,7 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(s unit.Service) bool { return name != s.Name && strings.TrimSuffix(name, ".service") != s.Unit() })
+	all = slices.DeleteFunc(all, func(s unit.Stored) bool { return name != s.Name && strings.TrimSuffix(name, ".service") != s.Unit() })
 	switch len(all) {
 	case 0:
 		return api.Errorf(api.CodeNotFound, "there is no service %s", name).WithHint("`syncagent services` lists them")
@@ -44,7 +44,7 @@ func runServicesRemove(ctx context.Context, env *cli.Env, args []string) error {
 	}
 	s := all[0]
 	if s.OfGroup {
-		return errOfGroup(&s)
+		return errOfGroup(&s.Service)
 	}
 	literal := selfpath.In(s.To) && len(safepath.Existing(s.To)) > 0
 	if selfpath.In(s.From, s.To) && !literal {

@@ -201,7 +201,7 @@ func (c *comparison) warn(ctx context.Context, env *cli.Env, next policyedit.Pol
 func warnOfContainers(env *cli.Env, file *services.File) {
 	for _, group := range file.Groups() {
 		for _, d := range file.Of(group) {
-			containers.Warn(env, containers.InService(d.String()+" of "+group, func(name string) string { return d.Flags[name] }))
+			containers.Warn(env, containers.InService(d.String()+" of "+group, d.Entry))
 		}
 	}
 }

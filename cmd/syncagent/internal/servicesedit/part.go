@@ -10,7 +10,6 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/services"
-	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/writer"
@@ -138,13 +137,11 @@ func textsOf(d *services.Definition) map[string]string {
 	if d == nil {
 		return nil
 	}
-	texts := map[string]string{"name": d.Name, "prefix": d.From, "dir": d.To}
-	if d.Kind == unit.Render {
-		texts = map[string]string{"name": d.Name, "source": d.From, "destination": d.To}
+	texts := map[string]string{}
+	for _, s := range spec.Settings(d.Entry) {
+		texts[s.Key] = s.Text()
 	}
-	for flag, text := range d.Flags {
-		texts[strings.ReplaceAll(flag, "-", "_")] = text
-	}
+	texts["name"] = d.Name
 	return texts
 }
 

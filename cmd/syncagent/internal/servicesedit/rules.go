@@ -15,7 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
-	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 // missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and, with forAgent, so that
@@ -72,15 +72,15 @@ type need struct {
 
 // needsOf returns the paths and prefixes that a service is known to read or write.
 func needsOf(d *services.Definition) []need {
-	prefix := d.Flags["prefix"]
+	prefix := d.Prefix()
 	switch {
 	case d.Kind == unit.Render && !d.FromStore():
 		return []need{{cmp.Or(prefix, "/"), acl.Read}}
-	case d.Kind == unit.Render && prefix != "" && prefix != "/":
+	case d.Kind == unit.Render && prefix != "/":
 		return []need{{prefix, acl.Read}, {d.From, acl.Read}}
 	case d.Publishes():
 		return []need{{d.From, acl.Write}}
-	case d.Flags["mode"] == string(mirror.ModeBoth):
+	case d.AsMirror().Mode == spec.Both:
 		return []need{{d.From, acl.Read}, {d.From, acl.Write}}
 	}
 	return []need{{d.From, acl.Read}}

@@ -42,7 +42,8 @@ func readPublished(ctx context.Context, env *cli.Env, policy *cli.Policy) (p pub
 	if err != nil {
 		return p, err
 	}
-	if s := services.InForce(); s != nil && s.Verify(network.ID, network.Admins) == nil {
+	s, _ := services.InForce() // only root may know
+	if s != nil && s.Verify(network.ID, network.Admins) == nil {
 		p.newest = s
 	}
 	copies := map[string]services.Copy{}
@@ -86,7 +87,8 @@ func (p published) inForce(env *cli.Env) *services.Signed {
 	for _, path := range p.wrong {
 		env.Warn("%s is not the newest file that an admin key has signed, so hosts refuse it: run `syncagent services apply` again", path)
 	}
-	here, s := services.InForce(), p.newest
+	here, _ := services.InForce() // only root may know
+	s := p.newest
 	switch {
 	case s == nil && here != nil:
 		s = here

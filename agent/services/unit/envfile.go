@@ -1,0 +1,201 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"syncagent/agent/api"
+	"syncagent/agent/config"
+	"syncagent/agent/systemd"
+	"syncagent/internal/atomicfile"
+	"syncagent/internal/shell"
+	"syncagent/sync/spec"
+)
+
+// Up to 0.9.0 a service was a file of variables, /etc/syncagent/KIND-NAME.env, with its arguments and its flags. This file converts from
+// and to that form. The units still read such a file, so a service runs with the same settings before, during and after its conversion.
+
+// arguments are the variables for the arguments, by kind.
+var arguments = map[string][2]string{Mirror: {"PREFIX", "DIR"}, Render: {"TEMPLATE", "FILE"}}
+
+func (s *Service) envFile() string { return filepath.Join(Files, s.Kind+"-"+s.Name+".env") }
+
+// Convert stores all services as YAML that have a .env file, and returns them. It restarts none. A file that it cannot convert stays.
+func Convert(ctx context.Context) (converted []Service, err error) {
+	return convertEach(Files+"/*.env", func(now Stored) error {
+		if now.needsEnvFile(ctx) {
+			return fmt.Errorf("this host has its own copy of the unit, which cannot start without that file: "+
+				"write `EnvironmentFile=-` in place of `EnvironmentFile=` there, or run: systemctl revert %s", shell.Quote(now.Unit()))
+		}
+		text, err := os.ReadFile(now.envFile())
+		if err != nil {
+			return err
+		}
+		if _, err := now.setVariables(&now.Settings, parseVariables(string(text))); err != nil { // it may only add to the YAML
+			return err
+		}
+		return now.writeYAML(now.Settings)
+	})
+}
+
+// ConvertBack stores all services as 0.9.0 reads them, and returns them.
+func ConvertBack() (converted []Service, err error) {
+	return convertEach(settingsDir()+"/*.yaml", func(now Stored) error { return now.writeEnv(now.Settings) })
+}
+
+func convertEach(pattern string, convert func(Stored) error) (converted []Service, err error) {
+	for _, s := range named(pattern) {
+		failed := locked(func() error {
+			now, err := s.Read()
+			if err != nil || now.Fault != nil {
+				return cmp.Or(err, now.Fault)
+			}
+			return convert(now)
+		})
+		switch {
+		case failed == nil:
+			converted = append(converted, s)
+		case !errors.Is(failed, fs.ErrNotExist): // else it has just been removed or replaced
+			err = errors.Join(err, fmt.Errorf("%s: %w", s.Unit(), failed))
+		}
+	}
+	return converted, err
+}
+
+// needsEnvFile reports whether the unit cannot start without its .env file, as an operator's copy of the unit of 0.9.0.
+func (s *Service) needsEnvFile(ctx context.Context) bool {
+	shown, _ := systemd.Ctl(ctx, "show", "--property=EnvironmentFiles", s.Unit()) // without an answer, the packaged unit counts
+	return strings.Contains(shown, s.envFile()+" (ignore_errors=no)")
+}
+
+// writeEnv stores the service as a .env file. That is in force as soon as it exists.
+func (s *Service) writeEnv(settings config.Service) error {
+	for _, setting := range spec.Settings(settings.Entry) {
+		if setting.Key == "paused" && setting.Text() != "" {
+			return errors.New("a .env file cannot say that the service is paused")
+		}
+	}
+	all := s.otherVariables()
+	maps.Copy(all, s.variablesOf(settings))
+	for name, value := range all {
+		if refused().MatchString(value) {
+			return api.Errorf("usage", "%s has a character that systemd does not take", name)
+		}
+	}
+	if err := atomicfile.Write(s.envFile(), []byte(s.mark()+formatVariables(all)), 0o600); err != nil {
+		return err
+	}
+	return removeFiles(s.yamlFile(), s.varsFile())
+}
+
+// variableOf returns the name of the variable that sets a flag of the service's command.
+func (s *Service) variableOf(flag string) string {
+	return strings.ToUpper(strings.ReplaceAll("syncagent_"+s.Kind+"_"+flag, "-", "_"))
+}
+
+// variablesOf returns the settings as 0.9.0 has written them.
+func (s *Service) variablesOf(settings config.Service) map[string]string {
+	of, names := Of(s.Name, settings.Entry), arguments[s.Kind]
+	all := map[string]string{names[0]: of.From, names[1]: of.To, s.variableOf("state-dir"): settings.StateDir}
+	for _, setting := range spec.Settings(settings.Entry) {
+		if setting.Tag.Get("flag") != "" {
+			all[s.variableOf(spec.FlagName(setting.Key))] = setting.Text()
+		}
+	}
+	if settings.SignOff {
+		all[s.variableOf("sign-off")] = "true"
+	}
+	if all[s.variableOf("rollback")] != "" { // 0.9.0 refuses the two together
+		delete(all, s.variableOf("debounce"))
+	}
+	if m, isMirror := settings.Entry.(*spec.Mirror); isMirror {
+		all[s.variableOf("mode")] = m.Mode
+		if m.Mode != spec.Pull && !s.OfGroup { // the default of 0.9.0 is false; its follower goes by the services file
+			all[s.variableOf("preserve-mode")] = strconv.FormatBool(m.PreserveMode)
+		}
+	}
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	return all
+}
+
+// SetFlags fills an entry from the values of its flags, by their names. It returns the flags that are no settings.
+func SetFlags(e spec.Entry, flags map[string]string) (others map[string]string, err error) {
+	others = maps.Clone(flags)
+	for _, setting := range spec.Settings(e) {
+		name := spec.FlagName(setting.Key)
+		text := flags[name]
+		if text == "" || setting.Tag.Get("flag") == "" {
+			continue
+		}
+		if setting.Tag.Get("path") == "true" {
+			text = fromRoot(text)
+		}
+		if failed := setting.Set(text); failed != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", name, failed))
+		}
+		delete(others, name)
+	}
+	return others, err
+}
+
+// setVariables fills the settings from variables, and returns those that are no settings.
+func (s *Service) setVariables(to *config.Service, variables map[string]string) (others map[string]string, err error) {
+	others, flags := map[string]string{}, map[string]string{}
+	for name, value := range variables {
+		flag, isFlag := strings.CutPrefix(name, s.variableOf(""))
+		flag = strings.ReplaceAll(strings.ToLower(flag), "_", "-")
+		switch {
+		case slices.Contains([]string{arguments[s.Kind][0], arguments[s.Kind][1]}, name):
+		case !isFlag || s.variableOf(flag) != name:
+			others[name] = value
+		case flag == "state-dir":
+			to.StateDir = fromRoot(value)
+		case flag == "sign-off" && value != "":
+			to.SignOff, err = strconv.ParseBool(value)
+		default:
+			flags[flag] = value
+		}
+	}
+	flags, failed := SetFlags(to.Entry, flags)
+	for flag, value := range flags {
+		others[s.variableOf(flag)] = value
+	}
+	from, into := variables[arguments[s.Kind][0]], fromRoot(variables[arguments[s.Kind][1]])
+	switch e := to.Entry.(type) {
+	case *spec.Mirror:
+		e.Prefix, e.Dir = cmp.Or(from, e.Prefix), cmp.Or(into, e.Dir)
+	case *spec.Template:
+		e.Source, e.Destination = cmp.Or(fromRoot(from), e.Source), cmp.Or(into, e.Destination)
+	}
+	if err := errors.Join(err, failed); err != nil {
+		return others, api.Errorf(api.CodeBadConfig, "%s: %w", s.envFile(), err)
+	}
+	return others, nil
+}
+
+// otherVariables returns the variables of the service that are no settings, such as those that a command or a template reads.
+func (s *Service) otherVariables() map[string]string {
+	kept, _ := os.ReadFile(s.varsFile()) // most services have none
+	text, _ := os.ReadFile(s.envFile())
+	all := parseVariables(string(kept))
+	others, _ := s.setVariables(&config.Service{Entry: s.NewEntry()}, parseVariables(string(text))) // an invalid setting is replaced
+	maps.Copy(all, others)
+	return all
+}
+
+// fromRoot returns a path as a unit reads it, whose working directory is /.
+func fromRoot(path string) string {
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return "/" + path
+}

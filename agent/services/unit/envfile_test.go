@@ -1,0 +1,203 @@
+package unit
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"syncagent/agent/config"
+)
+
+// newHost gives the test its own files, and a systemctl that prints what systemctl.out has.
+func newHost(t *testing.T) {
+	t.Helper()
+	old := Files
+	t.Cleanup(func() { Files = old })
+	Files = t.TempDir()
+	must(t, os.WriteFile(Files+"/systemctl", []byte("#!/bin/sh\ncat \"$0.out\"\n"), 0o700))
+	t.Setenv("PATH", Files+":"+os.Getenv("PATH"))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, file, text string) {
+	t.Helper()
+	must(t, os.WriteFile(file, []byte(text), 0o600))
+}
+
+func wantFile(t *testing.T, file, want string) {
+	t.Helper()
+	if got, _ := os.ReadFile(file); string(got) != want {
+		t.Errorf("%s has\n%s\nwant\n%s", file, got, want)
+	}
+}
+
+func TestVariablesAreReadAsBySystemd(t *testing.T) {
+	for text, want := range map[string]string{
+		"A=x":                          "x",
+		"  A = x y \r\n":               "x y",
+		"A=\"1\"\nA=2\n":               "2",
+		"A=1\n# A=2\n;A=3\nexport A=4": "1",
+		"A='a \\\" $b\nc'\n":           "a \\\" $b\nc",
+		"A=\"\\\"\\$\\\\\\n\nB=1\"\n":  "\"$\\\\n\nB=1",
+		"A=a\\\nb\\ c\n":               "ab c",
+		"A=say \"it\" # now\n":         `say "it" # now`,
+		"A=\"a\" 'b'c\n":               "abc",
+		"A=é\\é\n":                     "éé",
+		"A=\n":                         "",
+	} {
+		got := parseVariables(text)
+		if !maps.Equal(got, map[string]string{"A": want}) || !maps.Equal(parseVariables(formatVariables(got)), got) {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+const (
+	webEnv = `PREFIX="/certs/web"
+DIR="/etc/ssl/web"
+SYNCAGENT_MIRROR_FILE_MODE="0600"
+SYNCAGENT_MIRROR_EXCLUDE="[\"*.bak\",\"a b\"]"
+SYNCAGENT_MIRROR_ON_CHANGE="echo \"\$DIR\", and
+reload"
+SYNCAGENT_MIRROR_COMMAND_TIMEOUT="1m30s"
+SYNCAGENT_MIRROR_DEBOUNCE=1s:4s
+SYNCAGENT_MIRROR_WAVES=1,all
+SYNCAGENT_MIRROR_STATE_DIR=/var/lib/own
+TOKEN='se"cret'
+`
+	webYAML = `mirrors:
+  - prefix: /certs/web
+    dir: /etc/ssl/web
+    mode: pull
+    file_mode: "0600"
+    exclude: ["*.bak", "a b"]
+    on_change: "echo \"$DIR\", and\nreload"
+    timeout: 1m30s
+    debounce:
+      min: 1s
+      max: 4s
+    waves: ["1", "all"]
+state_dir: /var/lib/own
+`
+	webVars = "TOKEN=\"se\\\"cret\"\n"
+)
+
+var web = Service{Kind: Mirror, Name: "web"}
+
+// Each of these states is also what a crash during the conversion leaves.
+func TestConversionKeepsAllSettingsAndVariables(t *testing.T) {
+	for written := range 3 {
+		newHost(t)
+		must(t, makeSettingsDir())
+		write(t, web.envFile(), webEnv)
+		for _, file := range [][2]string{{web.varsFile(), webVars}, {web.yamlFile(), webYAML}}[:written] {
+			write(t, file[0], file[1])
+		}
+		before, err := web.Read()
+		must(t, errors.Join(err, before.Fault))
+		for _, want := range []int{1, 0} {
+			converted, err := Convert(t.Context())
+			if err != nil || len(converted) != want {
+				t.Fatalf("it has converted %v: %v", converted, err)
+			}
+		}
+		wantFile(t, web.yamlFile(), webYAML)
+		wantFile(t, web.varsFile(), webVars)
+		if web.File() != web.yamlFile() || !web.Has(before.Settings) {
+			t.Errorf("%s has other settings than before", web.File())
+		}
+	}
+}
+
+func TestWayBackGivesTheFileOfAGroupAsItWas(t *testing.T) {
+	for name, text := range map[string]string{
+		"mirror-a.env": "DIR=\"/srv/a\"\nPREFIX=\"/a\"\nSYNCAGENT_MIRROR_CHECK=\"nginx -t\"\nSYNCAGENT_MIRROR_MODE=\"pull\"\nSYNCAGENT_MIRROR_STATE_DIR=\"/s\"\n",
+		"render-a.env": "FILE=\"/a\"\nSYNCAGENT_RENDER_FROM_STORE=\"true\"\nSYNCAGENT_RENDER_KEYS=\"[\\\"/k\\\"]\"\nTEMPLATE=\"/t\"\nTOKEN=\"x\"\n",
+	} {
+		newHost(t)
+		write(t, Files+"/"+name, GroupMark+text)
+		_, err := Convert(t.Context())
+		must(t, err)
+		wantFile(t, Files+"/"+name, "")
+		_, err = ConvertBack()
+		must(t, err)
+		wantFile(t, Files+"/"+name, GroupMark+text)
+		if left, _ := filepath.Glob(settingsDir() + "/*-a.*"); len(left) > 0 {
+			t.Errorf("left %s", left)
+		}
+	}
+}
+
+func TestLaterFileAddsToTheYAMLOrReplacesIt(t *testing.T) {
+	for text, want := range map[string]string{
+		"SYNCAGENT_MIRROR_OWNER=www\n": strings.Replace(webYAML, "    exclude", "    owner: www\n    exclude", 1),
+		"PREFIX=/b\nDIR=srv/b\n":       "mirrors:\n  - prefix: /b\n    dir: /srv/b\n    mode: pull\n",
+	} {
+		newHost(t)
+		must(t, makeSettingsDir())
+		write(t, web.yamlFile(), webYAML)
+		write(t, web.envFile(), text)
+		_, err := Convert(t.Context())
+		must(t, err)
+		wantFile(t, web.yamlFile(), want)
+	}
+}
+
+func TestFileThatCannotBeConvertedStays(t *testing.T) {
+	for says, text := range map[string]string{
+		"want pull or push or both": webEnv + "SYNCAGENT_MIRROR_MODE=broken\n",
+		"rollback":                  webEnv + "SYNCAGENT_MIRROR_ROLLBACK=yes\n",
+		"dir: missing":              "PREFIX=/a\n",
+		"systemctl revert":          webEnv,
+	} {
+		newHost(t)
+		if says == "systemctl revert" {
+			write(t, Files+"/systemctl.out", "EnvironmentFiles="+web.envFile()+" (ignore_errors=no)\n")
+		}
+		write(t, web.envFile(), text)
+		write(t, Files+"/render-good.env", "TEMPLATE=/t\nFILE=/srv/f\n")
+		converted, err := Convert(t.Context())
+		if len(converted) != 1 || !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("it has converted %v, and says %v instead of %q", converted, err, says)
+		}
+		wantFile(t, web.envFile(), text)
+		wantFile(t, web.yamlFile(), "")
+	}
+}
+
+func TestOwnCopyOfTheUnitKeepsGettingItsFile(t *testing.T) {
+	newHost(t)
+	write(t, Files+"/systemctl.out", "EnvironmentFiles="+web.envFile()+" (ignore_errors=no)\n")
+	settings, err := config.ParseService("", []byte("mirrors: [{prefix: /a, dir: /srv/a, check: [nginx, -t]}]"))
+	must(t, errors.Join(err, web.Write(t.Context(), settings)))
+	if web.File() != web.envFile() || !web.Has(settings) {
+		t.Errorf("%s lacks the settings", web.File())
+	}
+}
+
+func TestInvalidFileIsListedWithItsFault(t *testing.T) {
+	for text, says := range map[string]string{
+		"mirrors: [{prefix: /a, dir: /srv/a, owenr: x}]":   "[1:37] unknown field",
+		"mirrors: [{prefix: /a, dir: srv/a}]":              "begins with /",
+		"templates: [{source: /t, destination: /srv/a/f}]": "this kind of entry",
+		"": "want one entry",
+	} {
+		newHost(t)
+		must(t, makeSettingsDir())
+		write(t, web.yamlFile(), text)
+		all, err := ReadAll()
+		if err != nil || len(all) != 1 || all[0].Unit() != web.Unit() || !strings.Contains(fmt.Sprint(all[0].Fault), says) {
+			t.Errorf("%s: got %+v, %v", text, all, err)
+		}
+	}
+}
