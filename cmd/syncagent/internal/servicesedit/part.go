@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -119,45 +118,47 @@ func (p *Plan) add(group string, e edit) {
 	}
 }
 
-// settingsOf returns the settings that an edit changes, sets or removes.
-func settingsOf(e edit) (all []Setting) {
-	old, next := textsOf(e.old), textsOf(e.next)
-	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(next))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if old[name] != next[name] {
-			all = append(all, Setting{name, old[name], next[name]})
+// differences returns the settings that an edit changes, sets or removes. A new name is not among them.
+func (e edit) differences() (all []spec.Difference) {
+	if e.old != nil && e.next != nil && e.old.Kind == e.next.Kind {
+		return e.next.Diff(e.old)
+	}
+	for _, s := range spec.Settings(cmp.Or(e.next, e.old).Entry) {
+		switch text := s.Text(); {
+		case text == "":
+		case e.next == nil:
+			all = append(all, spec.Difference{Key: s.Key, Old: text})
+		default:
+			all = append(all, spec.Difference{Key: s.Key, New: text})
 		}
 	}
 	return all
 }
 
-// textsOf returns the settings of an entry by their keys in the file. The definition may be nil.
-func textsOf(d *services.Definition) map[string]string {
-	if d == nil {
-		return nil
+// settingsOf describes an edit.
+func settingsOf(e edit) []Setting {
+	all := []Setting{}
+	if e.old != nil && e.next != nil && e.old.Name != e.next.Name {
+		all = append(all, Setting{"name", e.old.Name, e.next.Name})
 	}
-	texts := map[string]string{}
-	for _, s := range spec.Settings(d.Entry) {
-		texts[s.Key] = s.Text()
+	for _, d := range e.differences() {
+		all = append(all, Setting{d.Key, d.Old, d.New})
 	}
-	texts["name"] = d.Name
-	return texts
+	return all
 }
 
 // changesFiles reports whether an edit may change a file, or the command that loads it.
 func (e edit) changesFiles() bool {
-	quiet := map[string]bool{"name": true}
-	for _, s := range spec.Settings(&spec.Mirror{}) {
-		quiet[s.Key] = quiet[s.Key] || s.Tag.Get("quiet") == "true"
-	}
-	return slices.ContainsFunc(settingsOf(e), func(s Setting) bool { return !quiet[s.Name] })
+	return slices.ContainsFunc(e.differences(), func(d spec.Difference) bool { return !d.Quiet })
 }
 
 // reloads reports whether the trial of an edit runs the command of its service.
 func (e edit) reloads() bool {
-	texts := textsOf(e.next)
-	return texts["on_change"]+texts["triggers_dir"] != "" && e.changesFiles()
+	if e.next == nil {
+		return false
+	}
+	m := e.next.AsMirror()
+	return !m.Paused && (len(m.OnChange) > 0 || m.TriggersDir != "") && e.changesFiles()
 }
 
 // Reloads returns the hosts on which commands would run because the policy of which next tells moves them between groups.
