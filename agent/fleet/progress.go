@@ -330,7 +330,9 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 		}
 	}
 	q.askWhyWaiting(ctx, hosts)
-	q.askLive(ctx, hosts, deleted, timeout)
+	if r.Msg.GetRemovals() { // `hosts PATH` wants all; a rollout asks often, and acts on the answer at once
+		q.askLive(ctx, hosts, deleted, timeout)
+	}
 	for _, h := range hosts {
 		out.Hosts = append(out.Hosts, h.message(access.CallerOf(ctx), q.values.Store.Policy()))
 	}

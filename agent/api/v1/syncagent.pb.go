@@ -2316,7 +2316,7 @@ type HostProgress struct {
 	Activity *MirrorActivity `protobuf:"bytes,20,opt,name=activity,proto3" json:"activity,omitempty"`
 	// Only for a RolloutRequest with uses_of.
 	Uses *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
-	// Only from Rollout: the version that its files have. For several paths, it is the newest one in them that is older than every change
+	// Only from Rollout with removals: the version that its files have. For several paths, the newest one that is older than every change
 	// which they lack. Empty: it has no such file. Absent: not known.
 	Live          *string `protobuf:"bytes,31,opt,name=live,proto3,oneof" json:"live,omitempty"`
 	unknownFields protoimpl.UnknownFields
