@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"syncagent/agent"
 )
 
 // These commands work in a service, where the shell runs them with the variables of its unit.
