@@ -407,7 +407,7 @@ func (d *Steps) hosts(ctx context.Context, s *Status, prefix string) (hosts []Ho
 		host.waiting, host.blocks = h.GetWaiting(), h.GetActivity().GetFailingHolder()
 		host.Able = host.Known && host.Why == "" && !h.GetUnmirrored()
 		host.Done = host.Able && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED
-		isOff := !host.Known && host.Why != ""
+		isOff := !host.Known && host.Why != "" && h.GetVersion() == "" // one that shows a version has answered, and only lags
 		agrees := h.GetStored() == h.GetPaths() && h.GetVersion() <= r.GetVersion()
 		ready = ready && (isOff || (host.Why == "" && agrees))
 		hosts = append(hosts, host)
