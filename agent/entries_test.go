@@ -1,11 +1,15 @@
 package agent_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"syncagent/agent"
+	apiv1 "syncagent/agent/api/v1"
 )
 
 // These commands work in a service, where the shell runs them with the variables of its unit.
@@ -34,4 +38,40 @@ func TestCommandsOfTheAgentWorkAsThoseOfAService(t *testing.T) {
 	if _, err := os.Stat(out + "/a.checked"); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestAgentMirrorsSingleFiles(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	read := func(file string) string { b, _ := os.ReadFile(filepath.Join(out, file)); return string(b) }
+	if err := errors.Join(os.WriteFile(out+"/existing", nil, 0o644), os.Mkdir(out+"/kept", 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	a := startAgent(t, func(c *agent.Config) {
+		c.Mirrors = []agent.MirrorConfig{
+			{Prefix: "/all", Dir: out + "/outer", Mode: "pull"},
+			{Prefix: "/conf/declared", File: out + "/outer/declared", Mode: "pull"},
+			{Prefix: "/conf/existing", Dir: out + "/existing", Mode: "pull"},
+			{Prefix: "/conf/late", Dir: out + "/late", Mode: "pull"},
+			{Prefix: "/conf/kept", Dir: out + "/kept", Mode: "pull"},
+		}
+	})
+	eventually(t, "all mirrors run", func() bool {
+		return !slices.ContainsFunc(a.status().GetMirrors(), func(m *apiv1.Mirror) bool { return m.GetState() != "ok" })
+	})
+	if _, err := os.Lstat(out + "/late"); err == nil {
+		t.Error("something was made before the first value")
+	}
+	for _, file := range []string{"outer/declared", "existing", "late"} {
+		if err := a.put("/conf/"+filepath.Base(file), file); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the file "+file, func() bool { return read(file) == file })
+	}
+	if err := a.put("/conf/kept", "1"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "an alarm names the setting", func() bool {
+		return slices.ContainsFunc(a.status().GetAlarms(), func(alarm *apiv1.Alarm) bool { return strings.Contains(alarm.GetMessage(), "`file`") })
+	})
 }

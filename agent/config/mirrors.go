@@ -15,11 +15,18 @@ import (
 
 func (c *Config) checkMirrors(k *check, names map[string]string) {
 	var dirs mirror.Dirs
+	files := map[string]string{} // the key of each single file and template
+	for i := range c.Templates {
+		files[filepath.Clean(c.Templates[i].Destination)] = fmt.Sprintf("templates[%d]", i)
+	}
 	k.triggers = c.Triggers
 	for i, m := range c.Mirrors {
 		key := fmt.Sprintf("mirrors[%d]", i)
-		if m.Dir != "" {
-			c.checkDir(k, key, m.Dir)
+		switch {
+		case m.File != "":
+			c.checkFile(k, i, &dirs, files)
+		case m.Dir != "":
+			c.checkDir(k, key+".dir", m.Dir)
 			c.checkOverlap(k, i, &dirs)
 		}
 		k.entry(&m, key)
@@ -30,11 +37,33 @@ func (c *Config) checkMirrors(k *check, names map[string]string) {
 // checkDir checks the directory of a mirror.
 func (c *Config) checkDir(k *check, key, dir string) {
 	if c.DataDir != "" && overlap(dir, c.DataDir) {
-		k.add(key+".dir", "%s and data_dir overlap", dir)
+		k.add(key, "%s and data_dir overlap", dir)
 	} else if c.File != "" && below(filepath.Dir(c.File), dir) {
-		k.add(key+".dir", "%s holds the configuration and the identity", dir)
+		k.add(key, "%s holds the configuration and the identity", dir)
 	} else if below(dir, ServicesDir) {
-		k.add(key+".dir", "%s has the settings of services, so that the store could say what is run here", dir)
+		k.add(key, "%s has the settings of services, so that the store could say what is run here", dir)
+	}
+}
+
+// checkFile checks the single file of mirror i, and adds it to the files, or its directory to dirs if it needs all of that.
+func (c *Config) checkFile(k *check, i int, dirs *mirror.Dirs, files map[string]string) {
+	m, entry := &c.Mirrors[i], fmt.Sprintf("mirrors[%d]", i)
+	key, file := entry+".file", filepath.Clean(m.File)
+	if why := c.Taken(file); why != "" {
+		k.add(key, "%s %s", m.File, why)
+	}
+	if other := files[file]; other != "" {
+		k.add(key, "%s is also the file of %s", m.File, other)
+	}
+	files[file] = entry
+	if m.CanShare() {
+		return
+	}
+	c.checkDir(k, key, filepath.Dir(file))
+	if other := dirs.Overlap(filepath.Dir(file)); other != "" {
+		k.add(key, "with this mode or swap it takes all of %s, which overlaps %s", filepath.Dir(file), other)
+	} else {
+		dirs.Add(filepath.Dir(file), entry)
 	}
 }
 
@@ -44,11 +73,15 @@ func (c *Config) checkDir(k *check, key, dir string) {
 // mirror. Only the store can tell a file from a directory, so package services checks such definitions.
 func (c *Config) checkOverlap(k *check, i int, others *mirror.Dirs) {
 	key, dir := fmt.Sprintf("mirrors[%d]", i), c.Mirrors[i].Dir
-	if k.from == fromServices && filepath.Base(dir) == filepath.Base(c.Mirrors[i].Prefix) {
+	named, instead := filepath.Base(dir) == filepath.Base(c.Mirrors[i].Prefix), ""
+	if named && k.from == fromServices {
 		return
 	}
+	if named {
+		instead = "; for a single file, write file in place of dir"
+	}
 	if other := others.Overlap(filepath.Clean(dir)); other != "" {
-		k.add(key+".dir", "%s overlaps %s.dir", dir, other)
+		k.add(key+".dir", "%s overlaps %s.dir%s", dir, other, instead)
 	} else {
 		others.Add(filepath.Clean(dir), key)
 	}

@@ -230,6 +230,9 @@ func (g *group) holders() (all []*holder) {
 		status := one.Status()
 		h := &holder{name: one.title, word: status.State, scope: scopeOf(one.mode, status.Prefix), reads: []string{status.Prefix}, do: one.do}
 		h.lockWait = one.lockWait() != ""
+		if one.value != nil {
+			h.reads = []string{one.value.Path}
+		}
 		if one.template != nil {
 			h.template, h.reads = true, one.templateReads()
 		}

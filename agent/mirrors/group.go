@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"reflect"
@@ -29,6 +30,7 @@ type recipe struct {
 	mirror   *config.MirrorConfig
 	template *config.TemplateConfig
 	target   string
+	kind     Kind // never Open: that ends without a new mirror if the prefix is a directory
 	exclude  []string
 	triggers []trigger.Spec
 	lacks    string
@@ -47,7 +49,7 @@ func (g *group) keepUnchanged(earlier *group) {
 		byTitle[one.title] = one
 	}
 	for i, one := range g.list {
-		if old := byTitle[one.title]; old != nil && reflect.DeepEqual(old.recipe(), one.recipe()) {
+		if old := byTitle[one.title]; old != nil && !old.isValue.Load() && reflect.DeepEqual(old.recipe(), one.recipe()) {
 			g.list[i] = old
 			delete(byTitle, one.title)
 		}
@@ -81,7 +83,15 @@ func (s *Set) build(written *config.Config) (*group, error) {
 	for i := range c.Mirrors {
 		mc := &c.Mirrors[i]
 		setup := s.setup(c, "mirror", mc.Title())
-		setup.Exclude = answering.RenderedBelow(mc.Dir)
+		hangs := hangsBelow(mc.Target(), hung) // it would not know which files a template there renders
+		var misnamed error
+		if !hangs {
+			setup.Kind, misnamed = s.kindOf(mc)
+		}
+		if setup.Kind.File == "" && mc.Dir != "" {
+			setup.Exclude = answering.RenderedBelow(mc.Dir)
+		}
+		setup.OnValue = s.gotValue.Notify
 		setup.Pattern = patterns[i]
 		triggers, unnamed := self.Triggers(mc, slices.Concat(overlapping(mc.Prefix, configured), files[mc.TriggersDir].specs))
 		if unnamed != nil { // a trigger would miss the first files
@@ -95,10 +105,20 @@ func (s *Set) build(written *config.Config) (*group, error) {
 		if err != nil {
 			return nil, badConfig("mirrors", i, err)
 		}
-		one.madeOf = recipe{mirror: mc, exclude: setup.Exclude, triggers: setup.Triggers}
-		one.hung = hangsBelow(mc.Dir, hung) // it would not know which files a template there renders
-		if !one.hung {
-			roots, ofRoots = append(roots, mc.Dir), append(ofRoots, one)
+		one.madeOf = recipe{mirror: mc, kind: Kind{File: setup.Kind.File, Whole: setup.Kind.Whole}, exclude: setup.Exclude, triggers: setup.Triggers}
+		one.hung = hangs
+		switch file := setup.Kind.File; {
+		case hangs:
+		case misnamed != nil:
+			one.closed = api.ErrorOf(misnamed).Message
+		case file != "" && c.Taken(file) != "":
+			one.closed = file + " " + c.Taken(file)
+		case setup.Kind.Shares(): // it may lie in another mirror
+			if err := mirror.CheckDirs([]string{file}, taken); err != nil {
+				one.closed = err.Error()
+			}
+		default:
+			roots, ofRoots = append(roots, one.target), append(ofRoots, one)
 		}
 		g.list = append(g.list, one)
 	}
@@ -118,6 +138,15 @@ func (s *Set) build(written *config.Config) (*group, error) {
 		g.list = append(g.list, one)
 	}
 	return g, nil
+}
+
+// kindOf is KindOf for a mirror of the agent. An error of the store does not count: the mirror meets it again.
+func (s *Set) kindOf(mc *config.MirrorConfig) (Kind, error) {
+	kind, err := KindOf(context.Background(), mc, s.stateDir, source.InAgent(s.o.Store.Steady()), false)
+	if api.CodeOf(err) != "usage" {
+		err = nil
+	}
+	return kind, err
 }
 
 func badConfig(list string, i int, err error) error {
@@ -145,7 +174,11 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	}
 	one.closed, one.rollouts = closed, store.Listed
 	one.definer.setNames(s.hostNames)
-	one.gate = s.waves.newGate(mc.Dir, one.waveSettings())
+	key := mc.Dir // as it is written: the memory of the waves has that
+	if one.value != nil {
+		key = one.target
+	}
+	one.gate = s.waves.newGate(key, one.waveSettings())
 	return one, nil
 }
 

@@ -108,7 +108,7 @@ func (p *paths) survey(c *config.Config) (files map[string]triggerFiles, hung ma
 	})
 	all := slices.Clone(dirs)
 	for i := range c.Mirrors {
-		all = append(all, c.Mirrors[i].Dir)
+		all = append(all, c.Mirrors[i].Target())
 	}
 	for i := range c.Templates {
 		all = append(all, c.Templates[i].Destination)
@@ -169,7 +169,12 @@ func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
 	}
 	one.paths.Store(disk)
 	ended := make(chan error, 1)
-	go func() { ended <- one.Run(ctx) }()
+	go func() {
+		if err := one.MakeRoom(); err != nil { // the mirror then halts, and says what is in its way
+			cmp.Or(one.log, slog.Default()).Warn("the place of the file cannot be prepared", "error", err)
+		}
+		ended <- one.Run(ctx)
+	}()
 	select {
 	case err := <-ended:
 		return err

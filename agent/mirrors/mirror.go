@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"path"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -60,10 +61,12 @@ type Mirror struct {
 	lockOnly bool             // it has no waves besides those that its lock needs
 	onlyLock atomic.Bool      // the change that waits lacks nothing but a lock
 
-	madeOf recipe                // in the agent
-	target string                // its directory, or its one file
-	single bool                  // that file is a value; see Setup.File
-	paths  atomic.Pointer[paths] // of the process; nil: it has not been started
+	madeOf  recipe                // in the agent
+	target  string                // its directory, or its one file
+	single  bool                  // that file is a value
+	value   *mirror.Single        // nil unless it mirrors a single value, in either form
+	isValue atomic.Bool           // see Setup.OnValue
+	paths   atomic.Pointer[paths] // of the process; nil: it has not been started
 
 	// See Start.
 	standsIn  bool        // it never runs
@@ -74,7 +77,6 @@ type Mirror struct {
 
 	signsOff    bool        // see Setup.SignOff
 	handsOver   bool        // see HandOver
-	awaitsValue bool        // see AwaitValue
 	endReports  func()      // of Serve
 	superseded  atomic.Bool // it has stopped, and only reports until it is relieved
 	predecessor *Mirror     // see TakeOver
@@ -86,7 +88,7 @@ type Setup struct {
 	Service  string         // the name of the service that this process is; empty: it has none
 	Host     string         // names conflict copies
 	Pattern  string         // the prefix as it is written, see mirror.Options
-	File     string         // the name of its only value, if it shares its directory; see mirror.Single
+	Kind     Kind           // of a mirror; the setting file needs none
 	Exclude  []string       // patterns, in addition to those of the settings
 	Triggers []trigger.Spec // in addition to on_change
 	Unread   string         // why there may be more triggers, which cannot be read; empty: there are none
@@ -108,15 +110,35 @@ type Setup struct {
 	// WarnOnce is that of mirror.Options. Set it only for a mirror that runs once, and whose source is the agent of this host.
 	WarnOnce func(warning string)
 
+	// OnValue is called when a mirror whose Kind is Open has to be made again, as that of a single file. It must not block, and may be nil.
+	OnValue func()
+
 	variables []string // of its commands
+	file      string   // the name of its only value, if it shares its directory
 }
 
 // New makes a mirror of its settings. It touches nothing before it runs; errors concern the settings.
 func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 	s.variables = spec.Variables(mc)
+	if mc.File != "" && s.Kind.File == "" {
+		s.Kind = Kind{File: filepath.Clean(mc.File), Whole: !mc.CanShare()}
+	}
+	var value *mirror.Single
+	if s.Kind.File != "" {
+		value = &mirror.Single{StateDir: s.StateDir, Path: path.Clean(mc.Prefix), File: s.Kind.File}
+		mc, s = s.Kind.ofFile(*mc, s)
+	}
 	one, o, err := build(mc, s, "mirror")
 	if err != nil {
 		return nil, err
+	}
+	one.value = value
+	if s.Kind.Open {
+		o.OnValue = func() {
+			if !one.isValue.Swap(true) && s.OnValue != nil {
+				s.OnValue()
+			}
+		}
 	}
 	if plain, ok := src.(Source); ok {
 		plain = source.WithLog(plain, s.Log)
@@ -191,8 +213,8 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	o.Triggers = trigger.New(commands)
 	one = &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
-		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.File),
-		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.File != "", paces: s.Paces,
+		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.file),
+		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.file != "", paces: s.Paces,
 	}
 	one.definer.settings = definingSettings(mc, &s)
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0

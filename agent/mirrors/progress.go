@@ -88,7 +88,7 @@ func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 
 // file returns how far the mirror is with a version of a path. If visible is false, that version is a delete.
 func (one *Mirror) file(path string, v record.Version, visible bool) (f fileState) {
-	if one.awaitsValue {
+	if one.Undecided() && one.runs() { // the mirror of that value is not there yet
 		if status := one.Status(); status.Prefix == path && status.Files == 0 {
 			return fileState{mirrored: true}
 		}

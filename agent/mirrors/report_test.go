@@ -206,7 +206,7 @@ func TestSupersededMirrorReportsUntilTheAgentKnowsTheNextOne(t *testing.T) {
 			}
 		}
 		empty, next := newMirror(), newMirror()
-		defer empty.AwaitValue()()
+		defer empty.HandOver()()
 		ctx, stop := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Second, func() { stop(ErrSuperseded) })
 		_ = empty.Serve(ctx, agent)

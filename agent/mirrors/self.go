@@ -57,7 +57,7 @@ func (s Self) Triggers(mc *config.MirrorConfig, written []trigger.Spec) ([]trigg
 	for i := range specs {
 		at := &specs[i].Path
 		needsName := selfpath.In(*at) && selfpath.Overlap(mc.Prefix, *at)
-		if !needsName || selfpath.In(mc.Prefix) || s.hasFiles(*at, mc.Dir) {
+		if !needsName || selfpath.In(mc.Prefix) || s.hasFiles(*at, mc.Target()) {
 			continue
 		}
 		if err := s.expand(at); err != nil {
@@ -96,7 +96,9 @@ func (s Self) config(written *config.Config) (c *config.Config, patterns []strin
 	for _, m := range written.Mirrors {
 		pattern := m.Prefix
 		m.Name = m.Title()
-		if s.Mirror(&m.Prefix, &m.Dir) == nil {
+		target := m.Target()
+		if s.Mirror(&m.Prefix, &target) == nil {
+			m.SetTarget(target)
 			c.Mirrors = append(c.Mirrors, m)
 			patterns = append(patterns, path.Clean(pattern))
 		}

@@ -18,7 +18,15 @@ func (s *serviceInfo) singleValue() string {
 }
 
 // SingleValues implements fleet.Mirrors.
-func (s *Set) SingleValues() map[string]string { return s.services.singleValues() }
+func (s *Set) SingleValues() map[string]string {
+	values := s.services.singleValues()
+	for _, one := range s.current().list {
+		if one.value != nil {
+			values[one.title] = one.value.Path
+		}
+	}
+	return values
+}
 
 func (s *services) singleValues() map[string]string {
 	s.mu.Lock()

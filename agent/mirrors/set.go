@@ -72,6 +72,7 @@ type Set struct {
 	rollouts   rolloutWatch
 	round      *trigger.Round
 	replaced   pause.Signal // there is a next group
+	gotValue   pause.Signal // see followValue
 	stateDir   string
 	ofSystem   bool // the agent has the configuration of the system, so the services of this host are its own
 	disk       paths
@@ -96,7 +97,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	if o.Ask == nil {
 		o.Ask = func(ctx context.Context, peer record.PublicKey, _ []byte) ([]byte, error) { return o.Report(ctx, peer) }
 	}
-	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
+	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), gotValue: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.otherNames, s.blinding = namesOfHost(c), []byte(rand.Text())
 	s.ofSystem = c.File == config.SystemFile
 	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
@@ -209,6 +210,12 @@ func (s *Set) Run(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })
+	all.Go(func() error {
+		for s.gotValue.Wait(ctx) {
+			s.followValue()
+		}
+		return nil
+	})
 	all.Go(func() error { s.waves.locks.Run(ctx); return nil })
 	for _, look := range []struct {
 		every time.Duration

@@ -85,7 +85,7 @@ func TestEverySettingReachesItsMirror(t *testing.T) {
 	base := config.MirrorConfig{Prefix: "/p", Dir: "/d", ChangeConfig: config.ChangeConfig{OnChange: []string{"reload"}}}
 	for _, s := range []Setup{{Host: "web1"}, {Host: "web1", Shell: true}} {
 		checkEverySetting(t, base, func(mc *config.MirrorConfig) madeOfSettings { return makeOfSettings(t, mc, s) },
-			map[string]string{"TriggersDir": "Setup.Triggers"})
+			map[string]string{"TriggersDir": "Setup.Triggers", "File": "New"})
 	}
 }
 

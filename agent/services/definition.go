@@ -34,7 +34,8 @@ type Definition struct {
 func newDefinition(group, name string, e spec.Entry) Definition {
 	switch e := e.(type) {
 	case *spec.Mirror:
-		e.Name, e.Dir = "", filepath.Clean(e.Dir)
+		e.Name = ""
+		e.SetTarget(filepath.Clean(e.Target()))
 		e.Prefix, _ = record.CleanPrefix(e.Prefix) // the check of the entry has the error
 	case *spec.Template:
 		e.Name, e.Destination = "", filepath.Clean(e.Destination)
@@ -154,7 +155,7 @@ func (d *Definition) On(name string) (Definition, error) {
 	var paths []*string
 	switch e := entry.(type) {
 	case *spec.Mirror:
-		paths = []*string{&e.Prefix, &e.Dir}
+		paths = []*string{&e.Prefix, &e.Dir, &e.File}
 	case *spec.Template:
 		paths = []*string{&e.Source, &e.Destination, &e.Prefix}
 	}

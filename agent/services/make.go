@@ -241,7 +241,7 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 		}
 	}
 	for i := range h.cfg.Mirrors {
-		byHand[unit.Service{Kind: unit.Mirror, To: h.place(h.cfg.Mirrors[i].Dir)}] = "a mirror in " + h.cfg.File
+		byHand[unit.Service{Kind: unit.Mirror, From: h.cfg.Mirrors[i].Prefix, To: h.place(h.cfg.Mirrors[i].Target())}] = "a mirror in " + h.cfg.File
 	}
 	for i := range h.cfg.Templates {
 		byHand[unit.Service{Kind: unit.Render, To: h.place(h.cfg.Templates[i].Destination)}] = "a template in " + h.cfg.File

@@ -15,11 +15,10 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
-	"syncagent/sync/spec"
 )
 
-// A template or a single file may lie in the directory of a mirror, and another directory may not. But a definition does not say whether
-// it has a value or a prefix. So the file is judged by its names, `services apply` asks the store, and a trial looks at what it has made.
+// A template or a single file may lie in the directory of a mirror, and another directory may not. But a definition with dir does not say
+// whether it has a value or a prefix. So the file is judged by its names, `services apply` asks the store, and a trial looks at what it has made.
 
 // collide reports whether two services cannot run on one host. IsFile is asked about a mirror that lies in the other one.
 func collide(a, b *Definition, isFile func(*Definition) bool) bool {
@@ -36,12 +35,11 @@ func (d *Definition) liesIn(outer *Definition) bool {
 
 // mayBeFile reports whether a mirror shares its directory if its prefix is a value.
 func (d *Definition) mayBeFile() bool {
-	m := d.AsMirror()
-	return m.Mode == spec.Pull && m.Swap != string(mirror.SwapDirectory) && d.NamesFile()
+	return d.AsMirror().CanShare() && d.namesFile()
 }
 
-// NamesFile reports whether the destination of a mirror is a file if its prefix is a value.
-func (d *Definition) NamesFile() bool {
+// namesFile reports whether the destination of a mirror is a file if its prefix is a value.
+func (d *Definition) namesFile() bool {
 	return d.Kind == unit.Mirror && len(d.AsMirror().Include) == 0 && path.Base(d.From) == filepath.Base(d.To)
 }
 
@@ -49,6 +47,9 @@ func (d *Definition) NamesFile() bool {
 func (d *Definition) isFileHere(ctx context.Context, env *Env) bool {
 	if !d.mayBeFile() {
 		return false
+	}
+	if d.AsMirror().File != "" {
+		return true
 	}
 	if claim := mirror.ClaimAt(d.To); claim != mirror.Unclaimed || !d.OfGroup {
 		return claim == mirror.ClaimsFile
@@ -84,7 +85,7 @@ func checkNested(all []Definition, isFile func(*Definition) bool) error {
 		d := &all[i]
 		if outer := findBy(all, d.liesIn); outer != nil && !isFile(d) {
 			err := fmt.Errorf("%s of %s and %s of %s have the same name or files: only a single file may lie in a mirrored directory, "+
-				"and %s is not one value on this host", outer, outer.group, d, d.group, d.From)
+				"and %s is not one value on this host; for a single file, write file in place of dir", outer, outer.group, d, d.group, d.From)
 			return culpritError{error: err, culprit: d}
 		}
 	}
@@ -95,6 +96,9 @@ func checkNested(all []Definition, isFile func(*Definition) bool) error {
 func (f *File) CheckNested(ctx context.Context, env *Env, name string, policy *inforce.Policy) error {
 	asked := map[string]bool{}
 	isFile := func(d *Definition) bool {
+		if d.AsMirror().File != "" {
+			return true
+		}
 		if _, known := asked[d.From]; !known {
 			r, err := ask(ctx, env, env.Agent.KV.Count, &apiv1.CountRequest{Prefix: d.From})
 			asked[d.From] = err == nil && r.GetCount() <= 1 && d.hasHadValue(ctx, env)

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"strings"
@@ -43,7 +44,7 @@ func parseOutlines(group string, value []byte) (all []Outline, err error) {
 	for _, doc := range file.Docs {
 		settings := nodeAt(doc.Body, group)
 		for _, m := range listAt(settings, "mirrors") {
-			all = append(all, Outline{"mirror", wordAt(m, "name"), path.Clean(wordAt(m, "prefix")), path.Clean(wordAt(m, "dir"))})
+			all = append(all, Outline{"mirror", wordAt(m, "name"), path.Clean(wordAt(m, "prefix")), path.Clean(cmp.Or(wordAt(m, "file"), wordAt(m, "dir")))})
 		}
 		for _, t := range listAt(settings, "templates") {
 			all = append(all, Outline{"template", wordAt(t, "name"), wordAt(t, "source"), path.Clean(wordAt(t, "destination"))})

@@ -159,7 +159,7 @@ func noteReady(ctx context.Context, env *Env, status *apiv1.StatusResponse, all 
 		default:
 			env.Log.Warn("%s runs, but nothing lies below %s yet", d, d.From)
 			if d.Kind == unit.Mirror {
-				unit.NoteNoValue(env.Log.Note, d.From, d.To)
+				unit.NoteNoValue(env.Log.Note, d.To)
 			}
 		}
 	}

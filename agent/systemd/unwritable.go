@@ -53,7 +53,11 @@ func (s Service) Unwritable(ctx context.Context, cfg *config.Config, name string
 		}
 	}
 	for i, m := range cfg.Mirrors {
-		if !m.Paused && answers(m.Dir) {
+		switch {
+		case m.Paused || !answers(m.Target()):
+		case m.File != "":
+			look(fmt.Sprintf("mirrors[%d].file", i), filepath.Dir(m.File), m.Mode == string(mirror.ModePush))
+		default:
 			look(fmt.Sprintf("mirrors[%d].dir", i), filepath.Clean(m.Dir), m.Mode == string(mirror.ModePush))
 		}
 	}

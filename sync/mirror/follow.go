@@ -36,7 +36,7 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 	}
 	m.outage = m.newOutage(j)
 	defer m.outage.leases.Close()
-	s, _, err := m.openChecked(ctx, j, forOnce)
+	s, _, err := m.open(ctx, j, forOnce)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 			return false, err
 		}
 	}
-	s, cursor, err := m.openChecked(ctx, j, forRun)
+	s, cursor, err := m.open(ctx, j, forRun)
 	if err != nil {
 		return false, err
 	}

@@ -78,21 +78,22 @@ type Mirror struct {
 
 // runState is what Run and Once know from one session to the next. Nobody else may use it.
 type runState struct {
-	verified map[string]plan.Fingerprint
-	feedback feedbacks
-	rewrites rewrites
-	loops    map[string]loop        // by path
-	tooLarge map[string]refusedFile // by path
-	series   series
-	fetches  fetchWait
-	settings *settingsTrial // nil: they are not on trial
-	lookout  *lookout       // nil: there is no probe, or Run does not run
-	writers  *staleWriters  // nil: the mode is not both
-	lost     lostFiles
-	outage   *outage
-	hadRoot  bool // a session of this run has opened the directory
-	commands commandLog
-	yields   int // probes in a row that gave way to a later change
+	verified    map[string]plan.Fingerprint
+	feedback    feedbacks
+	rewrites    rewrites
+	loops       map[string]loop        // by path
+	tooLarge    map[string]refusedFile // by path
+	series      series
+	fetches     fetchWait
+	settings    *settingsTrial // nil: they are not on trial
+	lookout     *lookout       // nil: there is no probe, or Run does not run
+	writers     *staleWriters  // nil: the mode is not both
+	lost        lostFiles
+	outage      *outage
+	hadRoot     bool        // a session of this run has opened the directory
+	isDirectory atomic.Bool // a session has opened its root; see Undecided
+	commands    commandLog
+	yields      int // probes in a row that gave way to a later change
 }
 
 // State is one word about a mirror.

@@ -193,9 +193,9 @@ func (m *Mirror) Reset() bool {
 	return true
 }
 
-// Withdraw takes the marker out of the directory of a mirror that has no files and does not run, so that another mirror can have it.
-// With remove the directory goes as well, if it is empty then. In all other cases Withdraw does nothing.
-func (m *Mirror) Withdraw(remove bool) (err error) {
+// withdraw takes the marker out of the directory of a mirror that has no files and does not run, so that another mirror can have it.
+// With remove the directory goes as well, if it is empty then. In all other cases it does nothing.
+func (m *Mirror) withdraw(remove bool) (err error) {
 	root, err := rootdir.Open(rootdir.Options{FS: m.disk, Path: m.o.Dir, Prefix: cmp.Or(m.formerPrefix(), m.o.Prefix), ReadOnly: true})
 	if err != nil || root == nil {
 		return nil //nolint:nilerr // it is no directory of this mirror

@@ -122,6 +122,7 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 		return nil, "", err
 	}
 	m.hadRoot = true
+	m.isDirectory.Store(true)
 	s.dir.attach(root, s.owner.numbers(), m.verified)
 	begin := s.noteRoot
 	if j.Summary().Header.ID == "" {

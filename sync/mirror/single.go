@@ -35,6 +35,36 @@ func onlyFile(name string) []string { return []string{"/" + filter.Escape(name)}
 func (s Single) dir() string  { return filepath.Dir(s.File) }
 func (s Single) name() string { return filepath.Base(s.File) }
 
+// IsDirectory reports whether a mirror has run with Path as its prefix and File as its directory.
+func (s Single) IsDirectory() bool {
+	if marker := rootdir.MarkerAt(s.File, ""); marker.Prefix == s.Path && !marker.Released { // quicker than a large journal
+		return true
+	}
+	j, err := journal.Peek(fsys.OS{}, statedir.JournalPath(s.StateDir, s.File))
+	return err == nil && j.Summary().Header.Prefix == s.Path && j.Summary().Header.Dir == s.File
+}
+
+// MakeRoom prepares for a mirror that does not run yet. It gives up a directory that has waited in vain for values below Path: one in the
+// place of the file goes if it is empty. With whole, it changes to the form that has the whole directory.
+func (s Single) MakeRoom(whole bool) error {
+	for _, dir := range []string{s.File, s.dir()} {
+		if rootdir.MarkerAt(dir, "").Prefix != s.Path {
+			continue
+		}
+		empty, err := New(nil, Options{Prefix: s.Path, Dir: dir, StateDir: s.StateDir, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			return err
+		}
+		if err := empty.withdraw(dir == s.File); err != nil {
+			return err
+		}
+	}
+	if whole && !s.HasDirectory() {
+		return s.Unshare()
+	}
+	return nil
+}
+
 // Shares reports whether the mirror has run in the shared form, by its journal.
 func (s Single) Shares() bool { return s.hasJournalOf(s.File) }
 

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"path"
 	"path/filepath"
-	"time"
 
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror/internal/fsys"
@@ -17,64 +16,31 @@ import (
 	"syncagent/sync/mirror/internal/statedir"
 )
 
-// Without a value, nothing shows whether a prefix is going to be one file. The mirror makes a directory, which may then have the name of
-// a file that an application loads. If the check fails with that new directory and passes without it, the directory goes, and sessions
-// have no root until a value comes.
+// Without a value, nothing shows whether a prefix is going to be one file. A directory with the name of a file could stop an application,
+// so the sessions of a new mirror have no root until a value comes, or something appears at its path. See Options.OnValue.
 
 // flagUnfilled says that the mirror has made its directory, and has never had a file there. Such a directory goes with its mirror,
 // whatever its name: with a typo in the prefix, it stands in the place of a file.
 const flagUnfilled = ".unfilled"
 
-// flagRootless returns the flag which says that the present check has refused the empty directory.
-func (o *Options) flagRootless() string { return ".rootless-" + o.digestCheck()[:16] }
+const noteRootless = "nothing is at its path until the first value shows whether that is a directory or a single file"
 
-// neighbourWait is how long another mirror gets to remove its own new directory, which may fail the same check.
-const neighbourWait = time.Second
+// Undecided reports whether the mirror may still turn out to be that of a single value.
+func (m *Mirror) Undecided() bool { return m.o.OnValue != nil && !m.isDirectory.Load() }
 
-const noteRootless = "nothing is at its path until a value comes, because the check fails with an empty directory there"
-
-// mayBeFile reports whether a value at the prefix could still become a file in the place of the directory.
-func (s *session) mayBeFile() bool {
-	named := s.o.File == "" && len(s.o.Include) == 0 && filepath.Base(s.o.Dir) == path.Base(s.o.Prefix)
-	refills := s.j.Summary().Fill == journal.Refill // the journal has a last good state
-	return named && !refills && s.o.Mode != ModePush && len(s.desired.Files) == 0
-}
-
-// staysRootless reports whether the directory must not be made.
+// staysRootless reports whether the directory must not be made or claimed. It calls OnValue if the mirror is that of a single value.
 func (s *session) staysRootless() bool {
-	if !s.mayBeFile() || s.j.Summary().Header.ID != "" || !s.state.HasFlag(s.o.flagRootless()) {
+	now := s.j.Summary()
+	if s.o.OnValue == nil || now.Header.ID != "" || now.Fill == journal.Refill || len(s.desired.Files) > 0 {
 		return false
 	}
-	_, err := s.disk.Lstat(s.o.Dir)
-	return errors.Is(err, fs.ErrNotExist)
-}
-
-// openChecked is open that has the check judge a new directory without values. The session may be rootless.
-func (m *Mirror) openChecked(ctx context.Context, j *journal.Journal, use purpose) (*session, string, error) {
-	s, cursor, err := m.open(ctx, j, use)
-	if err != nil || s.rootless || !s.dir.root.Made || !s.mayBeFile() {
-		return s, cursor, err
+	named := filepath.Base(s.o.Dir) == path.Base(s.o.Prefix)
+	info, err := s.disk.Lstat(s.o.Dir)
+	if _, isValue := s.desired.Refused[""]; isValue || (named && err == nil && info.Mode().IsRegular()) {
+		s.o.OnValue()
+		return true
 	}
-	if use == forRun {
-		m.o.Log.Info("the prefix has no values yet, so the mirror has made a directory; a single value replaces it by its file", "dir", m.o.Dir)
-	}
-	job := s.commands.job(m.o.Check, nil)
-	passes := func() bool { return job.On(ctx, filepath.Join(m.o.Dir, j.Summary().Generation)).Err == nil }
-	if len(m.o.Check) == 0 || passes() {
-		return s, cursor, nil
-	}
-	if err := m.close(s); err != nil {
-		return nil, "", err
-	}
-	removed, err := removeEmptyRoot(j)
-	if err != nil {
-		return nil, "", err
-	}
-	harms := removed && (passes() || (pause.For(ctx, neighbourWait) && passes()))
-	if err := errors.Join(s.state.SetFlag(m.o.flagRootless(), harms), ctx.Err()); err != nil {
-		return nil, "", err
-	}
-	return m.open(ctx, j, use)
+	return named && errors.Is(err, fs.ErrNotExist) && s.o.Mode != ModePush // a mirror that only publishes gets no value
 }
 
 // awaitValue is follow for a rootless session. It ends when the source changes, or something appears at the path.

@@ -1,28 +1,21 @@
 package mirror
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"syncagent/internal/progress"
 )
 
-// noDirectory is the check of an application that loads a file at the mirror's path, or else one below it.
-const noDirectory = `test ! -d "$SYNCAGENT_DIR" || test -e "$SYNCAGENT_STAGED/a"`
-
-// valuelessBench has a mirror that may be meant for one file. Checks returns how often its check has run.
-func valuelessBench(t *testing.T, check string) (b *bench, checks func() int) {
-	b = newBench(t)
+// valuelessBench has a mirror whose directory has the name of its prefix.
+func valuelessBench(t *testing.T) *bench {
+	b := newBench(t)
 	b.dir = filepath.Join(filepath.Dir(b.dir), "p")
 	b.opt.Dir = b.dir
-	b.opt.Check = shell(`echo >> "$SYNCAGENT_DIR.runs"; ` + check)
-	return b, func() int {
-		runs, _ := os.ReadFile(b.dir + ".runs")
-		return len(runs)
-	}
+	return b
 }
 
 func (b *bench) hasRoot() bool {
@@ -30,57 +23,26 @@ func (b *bench) hasRoot() bool {
 	return err == nil
 }
 
-func TestCheckJudgesANewEmptyDirectoryOnce(t *testing.T) {
+func TestUndecidedMirrorMakesItsDirectoryOnlyForValuesBelowThePrefix(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		check           string
-		swap            Swap
-		wasThere, stays bool
-	}{
-		"harms":         {check: noDirectory},
-		"harms, swap":   {check: noDirectory, swap: SwapDirectory},
-		"was there":     {check: noDirectory, wasThere: true, stays: true},
-		"passes":        {check: "true", stays: true},
-		"fails without": {check: "false", stays: true},
-	} {
-		b, checks := valuelessBench(t, c.check)
-		b.opt.Swap = c.swap
-		if c.wasThere {
-			must(t, os.Mkdir(b.dir, 0o755))
+	for path, isValue := range map[string]bool{"/p/a": false, "/p": true} {
+		b := valuelessBench(t)
+		var called atomic.Bool
+		b.opt.OnValue, b.opt.Check = func() { called.Store(true) }, []string{"true"}
+		if tried := b.tryOut(true); tried.Verdict.Result != progress.ResultPassed {
+			t.Fatalf("%+v", tried)
 		}
-		b.mustOnce()
-		before := checks()
-		b.mustOnce()
-		if b.hasRoot() != c.stays || checks() != before {
-			t.Errorf("%s: directory %t, %d checks after %d", name, b.hasRoot(), checks(), before)
+		must(t, StateDir(b.state).DropSavepoint())
+		m := b.run()
+		eventually(t, "ok", func() bool { return m.Status().State == StateOK })
+		if b.hasRoot() || !m.Filled() || !slices.Contains(m.Status().Notes, noteRootless) {
+			t.Fatalf("directory %t, %+v", b.hasRoot(), m.Status())
 		}
-	}
-}
-
-func TestRefusedDirectoryComesWithItsValues(t *testing.T) {
-	t.Parallel()
-	b, _ := valuelessBench(t, noDirectory)
-	if tried := b.tryOut(true); tried.Verdict.Result != progress.ResultPassed {
-		t.Fatalf("%+v", tried)
-	}
-	must(t, StateDir(b.state).DropSavepoint())
-	m := b.run()
-	eventually(t, "ok", func() bool { return m.Status().State == StateOK })
-	if b.hasRoot() || !m.Filled() || !slices.Contains(m.Status().Notes, noteRootless) {
-		t.Fatalf("directory %t, %+v", b.hasRoot(), m.Status())
-	}
-	b.src.write(put("/p/a", "1"))
-	eventually(t, "filled", func() bool { return m.Status().Files == 1 })
-}
-
-// The command replaces a mirror that is incomplete in this way by that of the file.
-func TestRefusedDirectoryDoesNotReturnForASingleValue(t *testing.T) {
-	t.Parallel()
-	b, _ := valuelessBench(t, noDirectory)
-	b.mustOnce()
-	b.src.write(put("/p", "1"))
-	if err := b.once(); !errors.Is(err, ErrIncomplete) || b.hasRoot() {
-		t.Errorf("directory %t, %v", b.hasRoot(), err)
+		b.src.write(put(path, "1"))
+		eventually(t, "a decision", func() bool { return m.Status().Files == 1 || called.Load() })
+		if called.Load() != isValue || b.hasRoot() == isValue || m.Undecided() != isValue {
+			t.Errorf("%s: OnValue %t, directory %t", path, called.Load(), b.hasRoot())
+		}
 	}
 }
 
@@ -103,8 +65,8 @@ func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 			b.src.write(del("/p/a"))
 		}, true},
 	} {
-		b, _ := valuelessBench(t, "true")
-		b.opt.Check, b.opt.MaxDelete = nil, 1
+		b := valuelessBench(t)
+		b.opt.MaxDelete = 1
 		c.before(b)
 		b.mustOnce()
 		must(t, EndClaim(b.state, "/p", b.dir))

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"path"
 	"path/filepath"
 
 	"syncagent/internal/record"
@@ -15,14 +16,16 @@ const (
 	Both = "both"
 )
 
-// Mirror is one directory that is kept equal to a prefix. The comments name the defaults of empty fields.
+// Mirror is a directory that is kept equal to a prefix, or a file to a value. The comments name the defaults of empty fields.
 type Mirror struct {
 	// for logs and status; default: the prefix
 	Name string `yaml:"name" example:"certs"`
 	// the part of the store to mirror
 	Prefix string `yaml:"prefix" required:"true" example:"/certs"`
 	// the directory for the files
-	Dir string `yaml:"dir" required:"true" path:"true" example:"/etc/ssl/synced"`
+	Dir string `yaml:"dir" path:"true" example:"/etc/ssl/synced"`
+	// in place of dir: the file for the single value at prefix; it has the name of that value
+	File string `yaml:"file" path:"true" conflicts:"include" why:"which selects files of a directory" example:"/etc/hosts"`
 	// pull: the directory follows the store; push: the store follows it; both
 	Mode string `yaml:"mode" default:"pull" oneof:"pull push both" group:"the direction" quiet:"false" flag:"<MODE> pull: DIR follows PREFIX; push: PREFIX follows DIR; or both"`
 	// mode of files whose value has none, and the limit for all others; default: 0644, and no limit
@@ -66,10 +69,36 @@ func NewMirror() (m Mirror) {
 // Title is the mirror's name, or its prefix.
 func (m *Mirror) Title() string { return cmp.Or(m.Name, m.Prefix) }
 
+// Target returns the directory or the file.
+func (m *Mirror) Target() string { return cmp.Or(m.File, m.Dir) }
+
+// SetTarget changes the one of the two that the mirror has.
+func (m *Mirror) SetTarget(to string) {
+	if m.File != "" {
+		m.File = to
+	} else {
+		m.Dir = to
+	}
+}
+
+// CanShare reports whether a single file with these settings can share its directory with other mirrors.
+func (m *Mirror) CanShare() bool { return m.Mode == Pull && m.Swap != "directory" }
+
 // check looks at what no tag says.
 func (m *Mirror) check(k *checker) {
 	if m.Prefix != "" {
 		k.note(Refuses, "prefix", CheckPrefix(m.Prefix))
+	}
+	switch name := path.Base(m.Prefix); {
+	case m.Target() == "":
+		k.refuse("dir", "missing")
+	case m.File == "" || m.Prefix == "":
+	case m.Dir != "":
+		k.refuse("file", "want dir or file, not both")
+	case name == "/":
+		k.refuse("file", "want a prefix that is the path of one value")
+	case filepath.Base(m.File) != name:
+		k.refuse("file", "a file has the name of its value: want %s", filepath.Join(filepath.Dir(m.File), name))
 	}
 	if m.Mode == Pull { // earlier releases took a prefix with a pattern, below which there is nothing to pull
 		k.note(Closes, "prefix", usertext.CheckPath(m.Prefix))

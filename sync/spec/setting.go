@@ -115,6 +115,9 @@ func (s Setting) Set(text string) (err error) {
 func Variables(e Entry) []string {
 	switch e := e.(type) {
 	case *Mirror:
+		if e.File != "" { // DIR is the file too, as it is when dir names one
+			return []string{"PREFIX=" + e.Prefix, "DIR=" + e.File, "FILE=" + e.File}
+		}
 		return []string{"PREFIX=" + e.Prefix, "DIR=" + e.Dir}
 	case *Template:
 		return []string{"TEMPLATE=" + e.Source, "FILE=" + e.Destination}

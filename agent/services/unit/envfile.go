@@ -172,7 +172,8 @@ func (s *Service) setVariables(to *config.Service, variables map[string]string) 
 	from, into := variables[arguments[s.Kind][0]], fromRoot(variables[arguments[s.Kind][1]])
 	switch e := to.Entry.(type) {
 	case *spec.Mirror:
-		e.Prefix, e.Dir = cmp.Or(from, e.Prefix), cmp.Or(into, e.Dir)
+		e.Prefix = cmp.Or(from, e.Prefix)
+		e.SetTarget(cmp.Or(into, e.Target()))
 	case *spec.Template:
 		e.Source, e.Destination = cmp.Or(fromRoot(from), e.Source), cmp.Or(into, e.Destination)
 	}

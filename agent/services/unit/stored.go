@@ -46,7 +46,7 @@ func (s *Service) File() string {
 func Of(name string, e spec.Entry) Service {
 	switch e := e.(type) {
 	case *spec.Mirror:
-		return Service{Kind: Mirror, Name: name, From: e.Prefix, To: e.Dir}
+		return Service{Kind: Mirror, Name: name, From: e.Prefix, To: e.Target()}
 	case *spec.Template:
 		return Service{Kind: Render, Name: name, From: e.Source, To: e.Destination}
 	}

@@ -22,7 +22,7 @@ func TestEverySettingOfAMirrorHasAFlag(t *testing.T) {
 		settings any
 		not      []string // arguments, and what has a meaning in an agent only
 	}{
-		{"mirror", config.MirrorConfig{}, []string{"name", "prefix", "dir", "paused"}},
+		{"mirror", config.MirrorConfig{}, []string{"name", "prefix", "dir", "file", "paused"}},
 		{"render", config.TemplateConfig{}, []string{"name", "source", "destination", "paused"}},
 	} {
 		cmd, _, _ := root.Find([]string{on.command})

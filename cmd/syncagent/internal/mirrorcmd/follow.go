@@ -42,8 +42,10 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 		return api.Errorf("usage", "%w", err)
 	}
 	var faults error // of the files of triggers
-	given := f       // openMirror changes the patterns for a single value
-	name := newHostName(ctx, client, &f.fileFlags).recallFor(set.Dir)
+	given := f
+	isValue := make(chan struct{})
+	f.onValue = func() { close(isValue) }
+	name := newHostName(ctx, client, &f.fileFlags).recallFor(set.Target())
 	m, err := mirrors.Start(ctx, ownAgent(env, client), standIn, func() (m *mirrors.Mirror, err error) {
 		ownPrefix, ownDir := prefix, dir
 		if err := f.onThisHost(name, &ownPrefix, &ownDir); err != nil {
@@ -76,11 +78,13 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 			}
 		}()
 	}
-	if len(f.settings.Include) == 0 {
-		endReports = m.AwaitValue()
+	if f.kind.Open {
+		endReports = m.HandOver()
 		go func() {
-			if awaitSingle(serving, client, m) {
+			select {
+			case <-isValue:
 				stop(mirrors.ErrSuperseded)
+			case <-serving.Done():
 			}
 		}()
 	}

@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
@@ -34,9 +35,8 @@ type mirrorOptions struct {
 	self    mirrors.Self // see onThisHost
 	pattern string       // the prefix as it is written
 
-	// singleFile sets at most one of these.
-	file     string // see mirrors.Setup.File
-	unshares bool   // it has shared its directory, and needs all of it with these settings
+	kind    mirrors.Kind // openMirror sets it
+	onValue func()       // see mirrors.Setup.OnValue
 }
 
 // onThisHost puts the name of this host in place of {self} in the arguments, and has newMirror do so for the triggers.
@@ -51,9 +51,6 @@ func (f *mirrorOptions) onThisHost(name *hostName, prefix, dir *string) error {
 
 // follows reports whether this process keeps the files until it is stopped.
 func (f *mirrorOptions) follows() bool { return !f.once && !f.dryRun && f.service == "" }
-
-// writes reports whether this process changes files.
-func (f *mirrorOptions) writes() bool { return !f.dryRun && f.service == "" && !f.settings.Paused }
 
 // newMirrorOptions returns the options with the defaults that the help shows.
 func newMirrorOptions() (f mirrorOptions) {
@@ -170,7 +167,10 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if f.settings.Mode != string(mirror.ModePush) {
 		missing = env.CheckArrived(ctx, prefix)
 	}
-	err = m.Once(ctx)
+	err = m.MakeRoom()
+	if err == nil {
+		err = m.Once(ctx)
+	}
 	done()
 	if err != nil {
 		return mirrorFailure(err)
@@ -185,7 +185,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		env.Note("nothing that this host may read lies below %s, so %s has no files of it", s.Prefix, s.Dir)
 	}
 	if s := m.Status(); s.Files == 0 && len(f.settings.Include) == 0 {
-		unit.NoteNoValue(env.Note, s.Prefix, s.Dir)
+		unit.NoteNoValue(env.Note, s.Dir)
 	}
 	return nil
 }
@@ -206,30 +206,37 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 		return err
 	}
 	warnOfStoredModes(ctx, env, client, &f, m)
-	return startService(env, f.fileFlags, &f.settings, name, from, to, claim{path: m.Status().Dir, directory: f.file == "", grows: f.unshares})
+	single := mirror.Single{StateDir: f.stateDir, Path: prefix, File: f.kind.File}
+	given := mirror.Single{StateDir: f.stateDir, Path: prefix, File: name.expand(to)}
+	switch {
+	case f.kind.File == given.File:
+		f.settings.File = to
+	case f.kind.File != "" && given.IsDirectory(): // the service would stay the mirror of that directory
+		f.settings.File = filepath.Join(to, path.Base(from))
+	}
+	grows := f.kind.Whole && single.Shares() && !single.HasDirectory()
+	return startService(env, f.fileFlags, &f.settings, name, from, to, claim{path: m.Status().Dir, directory: !f.kind.Shares(), grows: grows})
 }
 
-// openMirror is newMirror for a prefix or a single value, in a place that is allowed. For a value it changes f; see singleFile.
+// openMirror is newMirror for a prefix or a single value, in a place that is allowed. It sets f.kind.
 func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f *mirrorOptions) (m *mirrors.Mirror, faults, err error) {
-	m, faults, err = newMirror(env, client, prefix, dir, *f) // checks the flags before the agent is asked
+	set, s, err := mirrorSettings(env, prefix, dir, *f)
 	if err != nil {
 		return nil, nil, err
 	}
-	single, err := singleFile(ctx, client, m, dir, f)
-	if err == nil && single != nil {
-		f.pattern = path.Dir(f.pattern)
-		m, faults, err = newMirror(env, client, path.Dir(single.Path), filepath.Dir(single.File), *f)
+	f.kind, err = kindOf(ctx, client, set, s.StateDir, f)
+	if e := api.ErrorOf(err); e != nil && e.Code == "usage" {
+		err = e.WithHint("syncagent mirror %s %s", shell.Quote(prefix), shell.Quote(filepath.Join(filepath.Dir(dir), path.Base(prefix))))
 	}
+	if err != nil {
+		return nil, nil, err
+	}
+	m, faults, err = newMirror(env, client, prefix, dir, *f)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := f.checkTarget(env, m.Status().Dir); err != nil {
-		return nil, nil, explainForm(err, single, f)
-	}
-	if f.unshares && f.writes() {
-		if err := single.Unshare(); err != nil {
-			return nil, nil, mirrorFailure(err)
-		}
+		return nil, nil, explainForm(err, f)
 	}
 	if faults != nil {
 		env.Note("some triggers are invalid and do not run: %v", faults)
@@ -244,12 +251,13 @@ func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *confi
 	if err != nil {
 		return nil, s, err
 	}
-	set.Dir, err = filepath.Abs(dir)
+	target, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, s, cli.ReadFailure("directory", dir, err)
 	}
-	set.Prefix, set.Name = prefix, filepath.Join(set.Dir, f.file)
-	s.Pattern, s.File = f.pattern, f.file
+	set.SetTarget(target)
+	set.Prefix, set.Name = prefix, cmp.Or(f.kind.File, target)
+	s.Pattern, s.Kind, s.OnValue = f.pattern, f.kind, f.onValue
 	if f.once || f.dryRun {
 		s.WarnOnce = wavesWarner(env, set.Name)
 	}
@@ -306,8 +314,8 @@ func (f *mirrorOptions) checkTarget(env *cli.Env, target string) error {
 	if f.settings.TriggersDir != "" {
 		taken = append(taken, f.settings.TriggersDir)
 	}
-	if f.file != "" { // the files beside the configuration say what root runs
-		taken = append(taken, filepath.Join(unit.Files, f.file))
+	if f.kind.Shares() { // the files beside the configuration say what root runs
+		taken = append(taken, filepath.Join(unit.Files, filepath.Base(f.kind.File)))
 	}
 	return checkPlace(env, target, taken...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -50,7 +51,7 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 	if old.OfGroup {
 		return errOfGroup(&old.Service)
 	}
-	if exists && old.From != "" && (old.From != from || old.To != to) {
+	if exists && old.From != "" && (old.From != from || !slices.Contains([]string{to, filepath.Join(to, path.Base(from))}, old.To)) {
 		return api.Errorf(api.CodePrecondition, "%s exists, and keeps %s equal to %s", s.Unit(), old.To, old.From).
 			WithHint("choose another name, or run this first: syncagent services remove %s", shell.Quote(s.Unit()))
 	}
@@ -119,6 +120,9 @@ func serviceSettings(s *unit.Service, cmd *cobra.Command, flags spec.Entry) (set
 	settings = config.Service{Entry: s.NewEntry(), SignOff: flagValue(cmd, "sign-off") == "true"}
 	if cmd.Flags().Changed("state-dir") {
 		settings.StateDir, err = filepath.Abs(flagValue(cmd, "state-dir"))
+	}
+	if m, isMirror := settings.Entry.(*spec.Mirror); isMirror && flags.(*spec.Mirror).File != "" {
+		m.Dir, m.File = "", flags.(*spec.Mirror).File
 	}
 	given := spec.Settings(flags)
 	for i, setting := range spec.Settings(settings.Entry) {

@@ -54,7 +54,7 @@ func (c claim) check(ctx context.Context, env *cli.Env, s *unit.Service, host *h
 	}
 	if cfg, err := env.LoadConfig(nil); err == nil {
 		for i := range cfg.Mirrors {
-			dirs = append(dirs, host.expand(cfg.Mirrors[i].Dir))
+			dirs = append(dirs, host.expand(cfg.Mirrors[i].Dir)) // empty for a single file
 		}
 	}
 	for _, dir := range dirs {

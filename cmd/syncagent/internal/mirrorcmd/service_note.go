@@ -121,7 +121,7 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 		env.Note("%s runs, and %s is up to date", s.Unit(), s.To)
 	}
 	if state == mirror.StateOK && m.GetFiles() == 0 {
-		unit.NoteNoValue(env.Note, s.From, s.To)
+		unit.NoteNoValue(env.Note, s.To)
 	}
 	return true, nil
 }

@@ -26,7 +26,7 @@ func differences(old, next config.Service) []spec.Difference {
 	word := map[bool]string{true: "true"}
 	all = append(all, spec.Difference{Key: "sign_off", Old: word[old.SignOff], New: word[next.SignOff]})
 	slices.SortFunc(all, func(a, b spec.Difference) int { return strings.Compare(spec.FlagName(a.Key), spec.FlagName(b.Key)) })
-	return slices.DeleteFunc(all, func(d spec.Difference) bool { return d.Old == d.New })
+	return slices.DeleteFunc(all, func(d spec.Difference) bool { return d.Old == d.New || d.Key == "dir" || d.Key == "file" })
 }
 
 // confirmLosses fails if a service loses one of its protections, unless the user agrees.

@@ -100,14 +100,11 @@ func (a mirroringAgent) Status(context.Context, *connect.Request[apiv1.StatusReq
 	return connect.NewResponse(r), nil
 }
 
-// oneValue has a history only for /b/key, which makes that path a single file.
-type oneValue struct{ *clitest.Agent }
-
-func (oneValue) History(_ context.Context, r *connect.Request[apiv1.HistoryRequest]) (*connect.Response[apiv1.HistoryResponse], error) {
-	if r.Msg.GetPath() != "/b/key" {
-		return nil, clitest.Error(connect.CodeNotFound, "not_found", "not found")
-	}
-	return connect.NewResponse(&apiv1.HistoryResponse{Entries: []*apiv1.Entry{{}}}), nil
+// oneValue returns an agent that has only /b/key, which makes that path a single file.
+func oneValue() *clitest.Agent {
+	agent := clitest.NewAgent()
+	agent.Set(&apiv1.Entry{Path: "/b/key", Version: record.Version{HLC: 1}.String()})
+	return agent
 }
 
 // fakeSystemd lets services be made in temporary directories, with a systemctl that does nothing.
@@ -128,7 +125,7 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	fakeSystemd(t)
 	dir := t.TempDir()
 	mux := http.NewServeMux()
-	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
+	mux.Handle(apiv1connect.NewKVHandler(oneValue()))
 	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir}))
 	socket := testkit.Serve(t, mux)
 	for _, step := range []struct{ args, says string }{
@@ -181,7 +178,7 @@ func TestServiceOnANewHostWarnsThatItWritesNothingYet(t *testing.T) {
 	fakeSystemd(t)
 	dir := t.TempDir()
 	mux := http.NewServeMux()
-	mux.Handle(apiv1connect.NewKVHandler(oneValue{clitest.NewAgent()}))
+	mux.Handle(apiv1connect.NewKVHandler(oneValue()))
 	mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir, isNew: true}))
 	var stderr strings.Builder
 	args := []string{"mirror", "/a", dir, "--service", "first", "--quiet", "--socket", testkit.Serve(t, mux)}

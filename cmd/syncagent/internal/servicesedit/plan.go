@@ -179,9 +179,6 @@ func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
 	if len(has.Empty) > 0 {
 		p.say(p.env.Warn, "%s has no values: nothing for it lies at or below %s", d, cli.Some(has.Empty))
 	}
-	if len(has.Empty) > 0 && d.NamesFile() {
-		p.say(p.env.Note, "%s: a host without a value makes a directory at %s; if you meant a single file, put its value first", d, d.To)
-	}
 }
 
 func countOf(c services.Content) string {

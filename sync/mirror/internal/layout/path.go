@@ -10,7 +10,7 @@ const maxName = 255
 // CheckName returns why no file can have this relative path; "" if one can.
 func CheckName(rel string) string {
 	if rel == "" {
-		return "it is the prefix itself, which is the directory; mirror the prefix above it, and include only this name"
+		return "it is the prefix itself, which is the directory; for a single file, use the setting `file` in place of `dir`"
 	}
 	for seg := range strings.SplitSeq(rel, "/") {
 		switch {
