@@ -313,6 +313,21 @@ func (p *Policy) Known(k record.PublicKey) bool { return p.orNone().known[k] }
 // Live reports whether k is an identity that can have rights now: neither revoked nor retired.
 func (p *Policy) Live(k record.PublicKey) bool { return p.principal(k).live() }
 
+// LosesPlace reports whether k is live, and next puts it out, renames it, or takes it out of a group.
+func (p *Policy) LosesPlace(k record.PublicKey, next *Policy) bool {
+	was, is := p.principal(k), next.principal(k)
+	if !was.live() || !is.live() {
+		return was.live()
+	}
+	for name, number := range p.groups {
+		then, exists := next.groups[name]
+		if slices.Contains(was.groups, number) && !(exists && slices.Contains(is.groups, then)) {
+			return true
+		}
+	}
+	return was.alias != is.alias
+}
+
 // Revoked reports whether any text revokes k.
 func (p *Policy) Revoked(k record.PublicKey) bool { return p.orNone().revoked[k] }
 

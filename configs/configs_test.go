@@ -65,8 +65,8 @@ func checkUnit(t *testing.T, unit string) {
 	if !strings.Contains(read(t, unit), "\nRestart=always\n") {
 		t.Error("the unit stays down after a signal such as SIGPIPE")
 	}
-	if regexp.MustCompile(`(?m)^(ExecStop|KillMode)=`).MatchString(read(t, unit)) {
-		t.Error("the unit needs the default KillMode=, and no ExecStop=, which would run before that of a user's drop-in")
+	if regexp.MustCompile(`(?m)^(ExecStop=.*(kill|MAINPID)|KillMode=)`).MatchString(read(t, unit)) {
+		t.Error("the unit needs the default KillMode=, and no ExecStop= that ends it, which would run before that of a user's drop-in")
 	}
 }
 

@@ -27,6 +27,9 @@ type PathChange struct {
 	Revived bool
 	// Displaces is set if that version would take the place of a value or a delete.
 	Displaces bool
+	// Unregistered is set, in place of all of these, if a registration wins the path now and ends. It does not end by the policy alone
+	// if Then is set.
+	Unregistered bool
 }
 
 // Assume makes the snapshot judge by p. It is for previews while no policy counts: the rows are still those of the last one.
@@ -49,7 +52,8 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, count bool, fn
 		if count && winner != nil {
 			n.countLive(live, winner, next)
 		}
-		if !slices.ContainsFunc(slots, func(s *view.Slot) bool { return !view.JudgeAlike(n.policy, next, n.s.self, s) }) {
+		ends := winner != nil && slices.Contains(n.endedRegistrations(slots, next), winner.Author)
+		if !ends && !slices.ContainsFunc(slots, func(s *view.Slot) bool { return !view.JudgeAlike(n.policy, next, n.s.self, s) }) {
 			return nil
 		}
 		present := view.Resolve(slots, now)
@@ -68,6 +72,13 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, count bool, fn
 		}
 		if failed != nil {
 			return failed
+		}
+		if ends {
+			change.Unregistered = true
+			if change.Now == nil && change.Then == nil {
+				return nil
+			}
+			return fn(change)
 		}
 		heir := winnerOf(slots, then)
 		heirShows := heir != nil && n.mayBeValue(heir)

@@ -25,6 +25,7 @@ type VoidedVersion struct {
 }
 
 // VoidedVersions calls fn for every version that next would make void. That includes deletes, and versions that this agent does not hold.
+// It leaves out those of registrations that end.
 // It reads all slots, and does so twice if it finds any. It ends with ctx, or with an error of fn.
 func (n *Snapshot) VoidedVersions(ctx context.Context, next *acl.Policy, fn func(VoidedVersion) error) error {
 	var failed error
@@ -43,8 +44,9 @@ func (n *Snapshot) VoidedVersions(ctx context.Context, next *acl.Policy, fn func
 		}
 		winner := winnerOf(slots, rules)
 		shown := view.Resolve(slots, rules).Shown
+		ended := n.endedRegistrations(slots, next)
 		for _, s := range slots {
-			if failed != nil || !voided(s) {
+			if failed != nil || !voided(s) || slices.Contains(ended, s.Author) {
 				continue
 			}
 			v := VoidedVersion{Version: s.Version, Superseded: s != winner && s != shown, WriteCounts: !partial[s.Version.Write]}

@@ -149,6 +149,7 @@ func (c *Config) check(k *check) {
 	names := map[string]string{} // of mirrors and templates
 	c.checkMirrors(k, names)
 	c.checkTemplates(k, names)
+	c.checkRegistrations(k)
 	c.checkTriggers(k)
 	c.checkIndexes(k)
 	k.words(c.settings())

@@ -97,6 +97,9 @@ type Config struct {
 	// Files that are rendered from values of the store, see docs/templates.md. An entry looks like this:
 	Templates []TemplateConfig `yaml:"templates" reload:"true" comment:"true"`
 
+	// Values that this host keeps about itself, see docs/registrations.md. An entry looks like this:
+	Registrations []RegistrationConfig `yaml:"registrations" reload:"true" comment:"true"`
+
 	// Commands that run after mirrored files changed. A command reads the changed paths from standard input, and more in the
 	// variables SYNCAGENT_PREFIX, SYNCAGENT_DIR, SYNCAGENT_CHANGED and SYNCAGENT_WRITE. An entry looks like this:
 	Triggers []TriggerConfig `yaml:"triggers" reload:"true"`

@@ -11,16 +11,17 @@ import (
 //
 //nolint:revive // package spec describes each
 type (
-	MirrorConfig   = spec.Mirror
-	TemplateConfig = spec.Template
-	TriggerConfig  = spec.Trigger
-	ChangeConfig   = spec.ChangeConfig
-	DebounceConfig = spec.Debounce
-	Duration       = spec.Duration
-	FileMode       = spec.FileMode
-	Share          = spec.Share
-	Choice         = spec.Choice
-	Retries        = spec.Retries
+	MirrorConfig       = spec.Mirror
+	TemplateConfig     = spec.Template
+	RegistrationConfig = spec.Registration
+	TriggerConfig      = spec.Trigger
+	ChangeConfig       = spec.ChangeConfig
+	DebounceConfig     = spec.Debounce
+	Duration           = spec.Duration
+	FileMode           = spec.FileMode
+	Share              = spec.Share
+	Choice             = spec.Choice
+	Retries            = spec.Retries
 )
 
 // The values of a Choice.

@@ -27,7 +27,7 @@ func (c *Config) CheckReload(next *Config) error {
 	return faults.Err(next.File)
 }
 
-// Removed names the mirrors, templates, triggers, local rules and first policy that next does not have.
+// Removed names the mirrors, templates, registrations, triggers, local rules and first policy that next does not have.
 func (c *Config) Removed(next *Config) (names []string) {
 	all := func(c *Config) (names []string) {
 		for i := range c.Mirrors {
@@ -35,6 +35,9 @@ func (c *Config) Removed(next *Config) (names []string) {
 		}
 		for i := range c.Templates {
 			names = append(names, "template "+c.Templates[i].Title())
+		}
+		for i := range c.Registrations {
+			names = append(names, "registration "+c.Registrations[i].Title())
 		}
 		for i := range c.Triggers {
 			names = append(names, "trigger "+c.Triggers[i].Title())

@@ -12,11 +12,13 @@ import (
 	"syncagent/internal/oddspace"
 )
 
-// Group has the mirrors and templates that the hosts of one group run as services. All have a name.
+// Group has the mirrors and templates that the hosts of one group run as services, all with a name, and their registrations.
 type Group struct {
 	Name      string           // with its @
 	Mirrors   []MirrorConfig   `yaml:"mirrors"`
 	Templates []TemplateConfig `yaml:"templates"`
+
+	Registrations []RegistrationConfig `yaml:"registrations"`
 
 	places   map[string]*token.Position // by key path; that of the group itself is empty
 	warnings Faults
@@ -72,6 +74,7 @@ func readGroup(name string, n ast.Node, spaces oddspace.Lines) (Group, Faults) {
 		g.Templates[i].Name = cmp.Or(g.Templates[i].Name, nameAfter(g.Templates[i].Destination))
 	}
 	r.config.File, r.config.Mirrors, r.config.Templates = SystemFile, g.Mirrors, g.Templates
+	r.config.Registrations = g.Registrations
 	r.check(fromServices)
 	for i, f := range r.faults {
 		r.faults[i].Key = strings.TrimSuffix(name+"."+f.Key, ".")
@@ -92,5 +95,5 @@ func nameAfter(path string) string {
 
 // ServicesErr is Err for the file of ParseServices.
 func (fs Faults) ServicesErr(file string) error {
-	return fs.withHint(cmp.Or(file, "configuration"), "/usr/share/doc/syncagent/syncagent.yaml shows every key of mirrors and templates")
+	return fs.withHint(cmp.Or(file, "configuration"), "/usr/share/doc/syncagent/syncagent.yaml shows every key of mirrors, templates and registrations")
 }

@@ -57,12 +57,16 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	var out *apiv1.LeaveResponse
 	stay, err := o.Mirrors.LeaveLocks(ctx) // first, so that the handover has its deletes
 	if err == nil {
+		err = o.unregister(ctx, true)
+	}
+	if err == nil {
 		out, err = o.leave(ctx, timeout, r.Msg.GetDrop())
 	}
 	switch {
 	case err != nil:
 		o.Departure.fail()
 		stay()
+		_ = o.unregister(context.WithoutCancel(ctx), false) // its alarms have the error
 	case o.SayLeft != nil:
 		o.SayLeft(ctx)
 	}
@@ -71,6 +75,13 @@ func (q *Querier) Leave(ctx context.Context, r *connect.Request[apiv1.LeaveReque
 	}
 	o.compactUntil(ctx, end)
 	return connect.NewResponse(out), nil
+}
+
+func (o Responder) unregister(ctx context.Context, leaves bool) error {
+	if o.Unregister == nil {
+		return nil
+	}
+	return o.Unregister(ctx, leaves)
 }
 
 const hintTryAgain = "keep this agent running and try again, with a longer --timeout; `syncagent hosts` shows which hosts are reached"

@@ -113,7 +113,7 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 			break
 		}
 	}
-	if strings.HasPrefix(out.GetCode(), "certificate-") { // about a value
+	if strings.HasPrefix(out.GetCode(), "certificate-") || out.GetCode() == alarmcode.RegistrationFailing { // about a value
 		out.Prefix = out.GetSubject()
 	}
 	out.Subject, out.Message = shortText(out.Subject), shortText(out.Message)

@@ -36,6 +36,8 @@ type Responder struct {
 
 	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
 	SayLeft func(ctx context.Context)
+	// Unregister deletes the registrations of this host, or with false brings them back. It may be nil.
+	Unregister func(ctx context.Context, leaves bool) error
 	// Unmet reports whether this host has yet to learn who else is in its network. It may be nil.
 	Unmet func() bool
 	// Joining says to people what a host waits for while it is Unmet. It may be nil.

@@ -199,7 +199,9 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 		open.Owner, open.Group, open.FileMode = "", "", 0
 		tc, closed = &open, why
 	}
-	one, err := NewTemplate(tc, file, source.WithRights(source.InAgent(s.o.Store.Files()), s.o.Store.MayRead), setup)
+	store := source.WithRights(source.InAgent(s.o.Store.Files()), s.o.Store.MayRead)
+	store = source.WithName(store, func() string { return s.o.Store.Policy().Alias(s.o.Store.Self()) })
+	one, err := NewTemplate(tc, file, store, setup)
 	if err != nil {
 		return nil, err
 	}

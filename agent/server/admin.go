@@ -164,6 +164,7 @@ func (s *service) status() *apiv1.StatusResponse {
 		r.OwnHistory = ownHistory(h)
 	}
 	r.Mirrors, r.Triggers = s.Mirrors.Status()
+	r.Registrations = s.Registrations.Status()
 	return r
 }
 

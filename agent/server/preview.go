@@ -146,7 +146,7 @@ func livePaths(prefix string, live acl.Live) *apiv1.LivePaths {
 
 func (v *preview) sendChange(c crdtstore.PathChange) error {
 	l := kv.Labels{Policy: v.now}
-	change := &apiv1.PathChange{Path: c.Path, Revived: c.Revived, Displaces: c.Displaces}
+	change := &apiv1.PathChange{Path: c.Path, Revived: c.Revived, Displaces: c.Displaces, Unregistered: c.Unregistered}
 	if c.Lost != nil {
 		change.Lost = c.Lost.String()
 	}

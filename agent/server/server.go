@@ -38,6 +38,8 @@ type Options struct {
 	Steady  kv.Store // shows a renewed value under one version
 	Indexes *index.Set
 
+	Registrations Registry
+
 	DiskHangs func() bool      // reports whether writes wait for the disk of the store
 	Now       func() time.Time // agent time
 	Reload    func() (*apiv1.ReloadResponse, error)

@@ -123,7 +123,8 @@ func Disable(ctx context.Context, env *Env) error {
 			return err
 		}
 	}
-	env.Log.Note("this host no longer follows the services of its groups; those that it has keep running")
+	_ = declare(ctx, env, nil) // nobody would probe or ever remove them; an empty list has no error
+	env.Log.Note("this host no longer follows the services of its groups; those that it has keep running, and its registrations end")
 	return unit.ReportEnd(ctx, env.Agent, followerUnit, publishedDir())
 }
 

@@ -92,6 +92,9 @@ func (f *File) For(name string, groups []string) (all []Definition, err error) {
 	if len(all) > maxServices {
 		return nil, fmt.Errorf("%d services, the limit is %d", len(all), maxServices)
 	}
+	if err := f.checkRegistrations(groups); err != nil {
+		return nil, err
+	}
 	return all, nil
 }
 

@@ -43,18 +43,24 @@ func Follow(ctx context.Context, env *Env, client *client.Client, log *slog.Logg
 	left := &leftovers{agent: client}
 	defer left.close()
 	locks := &gate{ctx: ctx, env: env}
+	probers := newProbers(env, log)
+	defer probers.Stop()
 	started, logged := false, ""
 	for {
 		var groups []string
+		var registrations []spec.Registration
 		known, waitsForLock := false, false
 		var unseen error // why leftovers may be missing from the status
 		err := withHost(ctx, env, func(h *host) error {
 			groups, known = h.groups, true
 			err := h.follow(ctx, !started)
-			waitsForLock = h.Waits != nil
+			waitsForLock, registrations = h.Waits != nil, h.registrations()
 			unseen = left.look(ctx, &h.memory)
 			return err
 		})
+		if known {
+			probers.Set(ctx, registrations)
+		}
 		_ = releaseUnused(ctx, env, locks) // the next look repeats it
 		started = started || err == nil
 		err = cmp.Or(err, unseen)

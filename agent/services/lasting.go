@@ -45,7 +45,7 @@ func (h *host) retireTemplate(ctx context.Context, d *Definition) error {
 }
 
 // store returns what a template is rendered from.
-func (d *Definition) store(env *Env) template.Store {
+func (d *Definition) store(env *Env) namedStore {
 	return mirrors.Source{Client: env.Agent, Prefix: d.Prefix()}
 }
 
@@ -62,11 +62,11 @@ func (d *Definition) lastingText(ctx context.Context, env *Env) ([]byte, error) 
 }
 
 // lastingStore shows only the values without a TTL.
-type lastingStore struct{ template.Store }
+type lastingStore struct{ namedStore }
 
 // View implements template.Store.
 func (s lastingStore) View(ctx context.Context, fn func(template.Reader) error) (string, error) {
-	return s.Store.View(ctx, func(r template.Reader) error { return fn(lastingReader{r}) })
+	return s.namedStore.View(ctx, func(r template.Reader) error { return fn(lastingReader{r}) })
 }
 
 type lastingReader struct{ all template.Reader }
@@ -88,4 +88,10 @@ func (r lastingReader) List(prefix string, texts bool, fn func(template.Value) e
 		}
 		return fn(v)
 	})
+}
+
+// namedStore is a store for templates that may ask for the name of their host.
+type namedStore interface {
+	template.Store
+	template.Namer
 }

@@ -25,7 +25,7 @@ func (d *Definition) awaitsValues(ctx context.Context, env *Env) bool {
 		c.addMirror(ctx, env, d)
 		return c.Values == 0
 	}
-	lists := &emptyLists{Store: d.store(env)}
+	lists := &emptyLists{namedStore: d.store(env)}
 	_, err := d.source(lists).Render(ctx)
 	_, missing := errors.AsType[*template.MissingError](err)
 	return missing || lists.seen
@@ -33,13 +33,13 @@ func (d *Definition) awaitsValues(ctx context.Context, env *Env) bool {
 
 // emptyLists is a store that notes whether a list had no value.
 type emptyLists struct {
-	template.Store
+	namedStore
 	seen bool
 }
 
 // View implements template.Store.
 func (s *emptyLists) View(ctx context.Context, fn func(template.Reader) error) (string, error) {
-	return s.Store.View(ctx, func(r template.Reader) error { return fn(emptyListReader{r, &s.seen}) })
+	return s.namedStore.View(ctx, func(r template.Reader) error { return fn(emptyListReader{r, &s.seen}) })
 }
 
 type emptyListReader struct {

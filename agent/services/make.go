@@ -120,11 +120,22 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 		groups = slices.Compact(slices.Sorted(slices.Values(append(groups, h.InForceFor...))))
 	}
 	_ = h.makeUnits(ctx, false) // it takes over their state; one that does not start may be about to be replaced
-	err = h.change(ctx, all, h.comesLateTo(s), func() { h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, refusal{} })
-	if err == nil {
-		_ = h.follow(ctx, true) // the file is in force, and the report has the error
+	untried := h.untriedRegistrations(s, h.groupsAmong(groups))
+	err = h.change(ctx, all, h.comesLateTo(s), func() error {
+		if err := proveRegistrations(ctx, h.env, untried); err != nil {
+			return err
+		}
+		h.InForce, h.InForceFor, h.Refused = s.Encode(), groups, refusal{}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	return err
+	_ = h.follow(ctx, true)     // the file is in force, and the report has the error
+	for _, r := range untried { // their probes have just passed, and `--wait` promises their values
+		beat(ctx, h.env, r.Title(), "")
+	}
+	return nil
 }
 
 // groupsAmong returns those of the groups that this host is in.
@@ -139,6 +150,7 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	inForce := remembered(h.InForce)
 	all, err := inForce.For(h.Name, h.groupsAmong(h.InForceFor))
 	h.adoptUnrecorded(all)
+	declared := declare(ctx, h.env, h.registrations())
 	started := h.makeUnits(ctx, startAll)
 	var reasons []string
 	if h.awaitsGroup(inForce) || (len(without(h.Services, all)) > 0 && h.awaitsFirstServices(ctx, inForce)) { // those of the old group end in the same trial
@@ -157,7 +169,7 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused.New[i]))
 	}
 	reasons = append(reasons, h.hiddenCopies(ctx)...)
-	for _, problem := range []error{started, err, h.doubt} {
+	for _, problem := range []error{started, declared, err, h.doubt} {
 		if problem != nil {
 			reasons = append(reasons, brief(problem))
 		}
@@ -217,9 +229,12 @@ func (h *host) catchUp(ctx context.Context, want []Definition) error {
 		if err != nil {
 			return err
 		}
-		return h.change(ctx, staying, true, func() {})
+		return h.change(ctx, staying, true, func() error { return nil })
 	}
-	err := h.change(ctx, want, true, func() { h.Refused = refusal{} })
+	err := h.change(ctx, want, true, func() error {
+		h.Refused = refusal{}
+		return nil
+	})
 	if err != nil && ctx.Err() == nil && !isWait(err) {
 		h.Refused = change
 	}

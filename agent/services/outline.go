@@ -16,6 +16,9 @@ type Outline struct{ kind, name, from, to string }
 
 // String returns a text such as "mirror certs (/certs/web -> /etc/ssl/web)".
 func (o Outline) String() string {
+	if o.IsRegistration() {
+		return strings.TrimSpace(o.kind+" "+o.name) + " (" + o.from + ")"
+	}
 	return strings.TrimSpace(o.kind+" "+o.name) + " (" + o.from + " -> " + o.to + ")"
 }
 
@@ -48,6 +51,9 @@ func parseOutlines(group string, value []byte) (all []Outline, err error) {
 		}
 		for _, t := range listAt(settings, "templates") {
 			all = append(all, Outline{"template", wordAt(t, "name"), wordAt(t, "source"), path.Clean(wordAt(t, "destination"))})
+		}
+		for _, r := range listAt(settings, "registrations") {
+			all = append(all, Outline{kindRegistration, wordAt(r, "name"), wordAt(r, "path"), ""})
 		}
 	}
 	return all, nil

@@ -82,14 +82,14 @@ func rootOf(destination string) string {
 	return destination
 }
 
-// change makes these the services of this host, or leaves the host as it was. Accept adds to the memory what must change with them. For
-// late, see comesLateTo. It returns a *waitError if the host lacks a restart lock.
-func (h *host) change(ctx context.Context, want []Definition, late bool, accept func()) error {
+// change makes these the services of this host, or leaves the host as it was. Accept runs when they work. It may still
+// refuse them, or else adds to the memory what must change with them. For late, see comesLateTo.
+// It returns a *waitError if the host lacks a restart lock.
+func (h *host) change(ctx context.Context, want []Definition, late bool, accept func() error) error {
 	h.Waits = nil
 	t := h.newTrial(want)
 	if t == nil {
-		accept()
-		return nil
+		return accept()
 	}
 	h.Waits = takeLocks(ctx, h.env, t.Locks, lastWait(), func() error { return releaseLocks(ctx, h.env) })
 	if h.Waits != nil {
@@ -108,6 +108,9 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 	if err == nil {
 		err = h.startAndProve(ctx, t.New, want, excused)
 	}
+	if err == nil {
+		err = accept()
+	}
 	if err != nil {
 		notUndone := h.endTrial(ctx)
 		return errors.Join(h.Setback.withLeftDirs(err), notUndone)
@@ -115,7 +118,6 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 	h.Services, t.Decided = want, true
 	h.noteMirrored(t.Released)
 	h.noteEnded(t.Old)
-	accept()
 	if err := h.save(); err != nil {
 		return err
 	}

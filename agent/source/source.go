@@ -32,6 +32,8 @@ type Source struct {
 	direct *kv.Direct
 	// mayRead reports whether the policy lets this host read a path, see WithRights. It is nil outside the agent.
 	mayRead func(path string) bool
+	// name returns the name of this host in the policy, see WithName. It is nil outside the agent.
+	name func() string
 	// failover wraps a Client that has several agents, see WithFailover. It is nil if Client is used as it is.
 	failover *failover
 	// log gets the agent's warnings about a write. If it is nil, they are dropped.
@@ -47,6 +49,7 @@ var (
 	_ mirror.Renewer   = Source{}
 	_ mirror.Receiver  = Source{}
 	_ template.Awaiter = Source{}
+	_ template.Namer   = Source{}
 )
 
 // InAgent returns the Source for the agent's own mirrors and templates, which calls the store without HTTP.

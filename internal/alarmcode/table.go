@@ -100,6 +100,12 @@ var (
 		Means: "a part of the configuration cannot work on this host, so it is disabled; everything else runs",
 		Hint:  "correct what the message names; the part then starts without a restart (except after a change of `api.socket_mode`)",
 	})
+	RegistrationFailing = define(Kind{
+		Code:   "registration-failing",
+		Means:  "this host cannot write, renew or delete a value that it keeps about itself",
+		Detail: "Possible causes: its probe fails, the host has no single address, or the policy has no rule for the path",
+		Hint:   "correct what the message names; the log has the output of a probe. During maintenance: syncagent registrations pause",
+	})
 	BadReload = define(Kind{
 		Code:  "bad-reload",
 		Means: "the configuration has an error, so the agent keeps its old settings",

@@ -1,4 +1,4 @@
-// Package spec defines a mirror, a template and a trigger: their settings, what must hold for them, and how two of them differ.
+// Package spec defines a mirror, a template, a registration and a trigger: their settings, what must hold for them, and how two of them differ.
 //
 // The agent's configuration, the flags of mirror and render, the services file and the file of a service all fill these types, so an entry
 // means the same in each. Package agent/mirrors runs them.

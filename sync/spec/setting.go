@@ -14,7 +14,7 @@ import (
 	"syncagent/internal/usertext"
 )
 
-// Entry is a pointer to a Mirror, Template or Trigger.
+// Entry is a pointer to a Mirror, Template, Registration or Trigger.
 type Entry interface {
 	// Title names the entry in messages.
 	Title() string

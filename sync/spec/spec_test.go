@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func entries() []Entry { return []Entry{&Mirror{}, &Template{}, &Trigger{}} }
+func entries() []Entry { return []Entry{&Mirror{}, &Template{}, &Trigger{}, &Registration{}} }
 
 // A misspelt tag would switch its rule off.
 func TestTagsNameWhatExists(t *testing.T) {

@@ -63,7 +63,7 @@ func (r *run) confd() template.FuncMap {
 		"seq": seq,
 
 		"dict": dict, "fromJson": unmarshal[any], "trimPrefix": strings.TrimPrefix, "camelcase": camelcase,
-		"hostname": r.hostname, "include": r.include,
+		"include": r.include, "self": r.self,
 	})
 	return functions
 }

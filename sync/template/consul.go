@@ -3,6 +3,7 @@ package template
 import (
 	"fmt"
 	"maps"
+	"os"
 	"strings"
 	"text/template"
 	"time"
@@ -16,6 +17,7 @@ var sharedFunctions = template.FuncMap{
 	"html": template.HTMLEscaper, "js": template.JSEscaper, "urlquery": template.URLQueryEscaper,
 	"toLower": strings.ToLower, "toUpper": strings.ToUpper,
 	"base64Encode": base64Encode, "base64Decode": base64Decode, "parseBool": parseBool, "shellQuote": shellQuote,
+	"hostname": os.Hostname,
 }
 
 // consul returns the functions of consul-template that need nothing but the store and this host.
@@ -39,6 +41,7 @@ func (r *run) consul() template.FuncMap {
 		"env":             func(name string) (string, error) { v, _, err := r.getenv(name); return v, err },
 		"envOrDefault":    r.envOrDefault,
 		"mustEnv":         r.mustEnv,
+		"self":            r.self,
 		"file":            r.file,
 		"timestamp":       r.timestamp,
 		"executeTemplate": r.executeTemplate,

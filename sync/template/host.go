@@ -127,12 +127,15 @@ func (r *run) fileExists(name string) (bool, error) {
 	return err == nil, nil
 }
 
-// hostname is no secret from the users of a host, so every template that is a file may have it.
-func (r *run) hostname() (string, error) {
-	if r.t.Foreign {
-		return "", errForeign
+// self returns the name of this host in the policy. Its names are no secret, so every template may have this one and os.Hostname.
+func (r *run) self() (_ string, err error) {
+	if r.t.Self == nil {
+		return "", errors.New("the name of this host is not known here")
 	}
-	return os.Hostname()
+	if r.used.self == "" {
+		r.used.self, err = r.t.Self(r.ctx)
+	}
+	return r.used.self, err
 }
 
 // useTemplate is useFile for a template that is included.

@@ -177,6 +177,8 @@ type Used struct {
 
 	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
 
+	self string // the name of this host; empty: the template has not asked for it
+
 	variables map[string]struct{} // those of the environment that are set, and that the template reads or names
 
 	templates [sha256.Size]byte // see addTemplate

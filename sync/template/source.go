@@ -44,6 +44,11 @@ type Awaiter interface {
 	Awaits(ctx context.Context, prefix string) (bool, error)
 }
 
+// Namer is a Store that knows the name of its host in the policy.
+type Namer interface {
+	HostName(ctx context.Context) (string, error)
+}
+
 // Options of a Source.
 type Options struct {
 	// Path is what the rendered file is called: the mirror's prefix and its name.
@@ -80,6 +85,8 @@ type Source struct {
 
 	renders atomic.Int32 // calls of render that are under way
 	started sync.Once    // see tidyCopies
+
+	name atomic.Pointer[string] // see hostName
 
 	lastGood atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
 
@@ -258,6 +265,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) {
 	t := s.o.Template
 	t.Name, t.Foreign = s.o.From, s.o.Stored
+	t.Self = s.hostName
 	var v Value
 	var file stamp
 	var source hostFile
@@ -309,6 +317,33 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		err = fmt.Errorf("a program has the template %s open for writing: the file stays as it is until that is done", name)
 	}
 	return result, err
+}
+
+// hostName returns the name of this host. While the store cannot say it, that is the last one: values must still expire then.
+func (s *Source) hostName(ctx context.Context) (string, error) {
+	namer, knows := s.store.(Namer)
+	if !knows {
+		return "", errors.New("the name of this host is not known here")
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollEvery)
+	defer cancel()
+	name, err := namer.HostName(ctx)
+	if err == nil {
+		s.name.Store(&name)
+	}
+	if last := s.name.Load(); last != nil {
+		return *last, nil
+	}
+	return "", err
+}
+
+// renamed reports whether a rendering has used a name that this host no longer has.
+func (s *Source) renamed(ctx context.Context, r *rendering) bool {
+	if r.Used.self == "" {
+		return false
+	}
+	name, err := s.hostName(ctx)
+	return err == nil && name != r.Used.self
 }
 
 // fileOf returns what the mirror sees.

@@ -52,6 +52,8 @@ type Template struct {
 	// Foreign is a template whose author is not this host's operator, but any host that may write a value: it sees neither files nor
 	// environment variables of the host.
 	Foreign bool
+	// Self returns the name of this host in the policy. It may be nil.
+	Self func(context.Context) (string, error)
 }
 
 // Value is what a path of the store shows.

@@ -328,9 +328,20 @@ func TestForeignTemplates(t *testing.T) {
 			t.Errorf("%s: got %q", text, got.Text)
 		}
 	}
-	for _, text := range []string{`{{ getenv "HOME" }}`, `{{ fileExists "/etc/hostname" }}`, `{{ hostname }}`, `{{ include "x" }}`} {
+	for _, text := range []string{`{{ getenv "HOME" }}`, `{{ fileExists "/etc/hostname" }}`, `{{ include "x" }}`} {
 		if got, err := Render(t.Context(), Template{Name: "t", Text: text, Functions: Confd, Foreign: true}, store); err == nil {
 			t.Errorf("%s: got %q", text, got.Text)
+		}
+	}
+}
+
+func TestStoredTemplateKnowsTheNamesOfItsHost(t *testing.T) {
+	host, _ := os.Hostname()
+	self := func(context.Context) (string, error) { return "web1-abc", nil }
+	for _, set := range []Functions{Consul, Confd} {
+		got, err := Render(t.Context(), Template{Name: "t", Text: "{{ self }} {{ hostname }}", Functions: set, Foreign: true, Self: self}, values{})
+		if err != nil || string(got.Text) != "web1-abc "+host {
+			t.Errorf("%s: got %q, %v", set, got.Text, err)
 		}
 	}
 }

@@ -190,7 +190,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 					"template", s.o.From, "error", err)
 			}
 			s.dropEditions() // a text may have proved good without a pass of the mirror
-			if time.Since(r.at) >= rest && (polls || r.Used.filesChanged()) {
+			if time.Since(r.at) >= rest && (polls || r.Used.filesChanged() || s.renamed(ctx, r)) {
 				return cause, nil
 			}
 			if good != before && !slices.Equal(s.onlyIn(good, r), r.goodKeys) {

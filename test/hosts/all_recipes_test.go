@@ -54,7 +54,7 @@ func TestRecipes(t *testing.T) {
 		t.Log(name, "took", time.Since(began).Round(time.Second))
 	}
 	for name := range strings.FieldsSeq(fiveHosts) {
-		r.run(name, applicationsOfImage)
+		r.run(name, applicationsOfImage+"\n"+defaultRoute)
 	}
 	step("the guide", func() { readGuide(r) })
 	step("moving the admin key", func() { moveAdminKey(r) })

@@ -15,7 +15,7 @@ type balancers struct {
 // want waits until each running haproxy has exactly these backends.
 func (b balancers) want(backends string) {
 	b.t.Helper()
-	const listed = `curl -fsS 'http://127.0.0.1:8404/;csv' | awk -F, '$1 == "web" && $2 !~ /END$/ { print $2 }' | xargs`
+	const listed = `curl -fsS 'http://127.0.0.1:8404/;csv' | awk -F, '$1 == "web" && $2 !~ /END$/ { sub(/-.*/, "", $2); print $2 }' | xargs`
 	for _, name := range b.names {
 		b.host(name).soon(listed + " | grep -x '" + backends + "'")
 	}
@@ -52,8 +52,7 @@ syncagent render /etc/syncagent/templates/haproxy.cfg /etc/haproxy/haproxy.cfg -
 	)
 	r.read(page,
 		example{begins: "syncagent acl show", on: "admin"},
-		example{begins: "syncagent put /config/backends", on: "admin"},
-		r.entry("  mirrors:\n    - name: register-web"),
+		r.entry("  registrations:"),
 		r.addEntries("admin: syncagent ls /backends/web --count | grep -x 3"),
 		example{begins: "admin$ syncagent ls"},
 		example{begins: "syncagent put /config/haproxy", on: "admin", then: "web3: syncagent get /config/haproxy/haproxy.cfg"},
@@ -72,7 +71,7 @@ syncagent render /etc/syncagent/templates/haproxy.cfg /etc/haproxy/haproxy.cfg -
 			begins: editSettings, on: "admin", with: map[string]string{"syncagent": "EDITOR='sed -i s/30s/40s/' syncagent"},
 			then: "web2: grep 40s /etc/haproxy/haproxy.cfg",
 		},
-		example{begins: "systemctl stop", on: "web1 web3"},
+		example{begins: "syncagent registrations pause", on: "web1 web3"},
 		example{begins: "syncagent services remove", except: "web3 has typed it before the entries"},
 	)
 	troubleBalancers(r)
@@ -95,7 +94,7 @@ func troubleBalancers(r *reader) {
 	r.run("web1", "syncagent rm /backends/web/closed")
 
 	// A rolling deployment.
-	r.run("web2", "systemctl stop register-web")
+	r.run("web2", "syncagent registrations pause web")
 	b.add("green1", "blue green1")
 	r.run("web1", "syncagent rm /backends/web/blue")
 	b.add("green2", "green1 green2")
@@ -130,7 +129,7 @@ func troubleBalancers(r *reader) {
 	b.want("red2")
 
 	r.run(first[0], "systemctl kill --signal=CONT syncagent; systemctl start haproxy")
-	r.each(onEach(threeHosts, "systemctl start register-web"), r.run)
+	r.each(onEach(threeHosts, "syncagent registrations resume web --timeout 1m"), r.run)
 	r.host("admin").soon("syncagent rm -f /backends/web/red2 --wait all --for stored")
 	r.run("admin", "EDITOR='sed -i /typo/d' "+editSettings)
 }

@@ -54,7 +54,7 @@ const ansiblePackages = "ansible-core python3-apt openssh-server sudo"
 // extraPackages are those that a test needs beside the system, unless it runs with -short.
 var extraPackages = map[string]string{
 	applicationsTest: applicationPackages, "TestMariaDB": applicationPackages, "TestWiki": "php-cgi dokuwiki", "TestRestartLock": "etcd-server etcd-client",
-	"TestAnsible": ansiblePackages, "TestAnsibleRole": ansiblePackages, "TestCloudInit": "cloud-init",
+	"TestAnsible": ansiblePackages, "TestAnsibleRole": ansiblePackages, "TestCloudInit": "cloud-init", "TestRegistrations": "postgresql",
 }
 
 // debian12Packages are left out on other releases: docs/etc.md has the paths of PostgreSQL 15, Debian 11 has no such plugin, and docs/restart-lock.md

@@ -860,7 +860,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140, 0}
 }
 
 type LockRequest_Need int32
@@ -916,7 +916,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -4084,7 +4084,8 @@ type StatusResponse struct {
 	// For people: what a new agent waits for, or that a founder has met nobody. Empty after the first sync with another host.
 	Joining []string `protobuf:"bytes,41,rep,name=joining,proto3" json:"joining,omitempty"`
 	// Reminders that are no fault of this host, such as an invitation that ends soon, or a conflict. Their field `since` is not set.
-	Notices       []*Alarm `protobuf:"bytes,42,rep,name=notices,proto3" json:"notices,omitempty"`
+	Notices       []*Alarm        `protobuf:"bytes,42,rep,name=notices,proto3" json:"notices,omitempty"`
+	Registrations []*Registration `protobuf:"bytes,60,rep,name=registrations,proto3" json:"registrations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4311,6 +4312,13 @@ func (x *StatusResponse) GetJoining() []string {
 func (x *StatusResponse) GetNotices() []*Alarm {
 	if x != nil {
 		return x.Notices
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetRegistrations() []*Registration {
+	if x != nil {
+		return x.Registrations
 	}
 	return nil
 }
@@ -8112,7 +8120,10 @@ type PathChange struct {
 	// A version that is void now would win the path.
 	Revived bool `protobuf:"varint,6,opt,name=revived,proto3" json:"revived,omitempty"`
 	// That version would take the place of a value or a delete.
-	Displaces     bool `protobuf:"varint,7,opt,name=displaces,proto3" json:"displaces,omitempty"`
+	Displaces bool `protobuf:"varint,7,opt,name=displaces,proto3" json:"displaces,omitempty"`
+	// A registration wins the path now, and ends: its author loses its place in the policy. That is no loss. If `then` is set, the
+	// policy alone does not empty the path, so it has to be deleted.
+	Unregistered  bool `protobuf:"varint,8,opt,name=unregistered,proto3" json:"unregistered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8196,6 +8207,465 @@ func (x *PathChange) GetDisplaces() bool {
 	return false
 }
 
+func (x *PathChange) GetUnregistered() bool {
+	if x != nil {
+		return x.Unregistered
+	}
+	return false
+}
+
+// Registration is the state of a value that a host keeps about itself.
+type Registration struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// With {self} and {address} filled in, if that is possible.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// The store has its value.
+	Registered bool `protobuf:"varint,3,opt,name=registered,proto3" json:"registered,omitempty"`
+	Paused     bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
+	// Why it is not written or renewed. Empty: nothing is wrong.
+	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Registration) Reset() {
+	*x = Registration{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Registration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Registration) ProtoMessage() {}
+
+func (x *Registration) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Registration.ProtoReflect.Descriptor instead.
+func (*Registration) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *Registration) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Registration) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Registration) GetRegistered() bool {
+	if x != nil {
+		return x.Registered
+	}
+	return false
+}
+
+func (x *Registration) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Registration) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// RegistrationEntry has the settings of a registration, without its probe.
+type RegistrationEntry struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Path    string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Text    string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Network string                 `protobuf:"bytes,4,opt,name=network,proto3" json:"network,omitempty"`
+	// 0: none.
+	TtlMs         int64 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistrationEntry) Reset() {
+	*x = RegistrationEntry{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistrationEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistrationEntry) ProtoMessage() {}
+
+func (x *RegistrationEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistrationEntry.ProtoReflect.Descriptor instead.
+func (*RegistrationEntry) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *RegistrationEntry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RegistrationEntry) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RegistrationEntry) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *RegistrationEntry) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *RegistrationEntry) GetTtlMs() int64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+type DeclareRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 100.
+	Entries []*RegistrationEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Change nothing, and return what would keep each entry from being written. Otherwise the response is empty.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareRequest) Reset() {
+	*x = DeclareRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareRequest) ProtoMessage() {}
+
+func (x *DeclareRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareRequest.ProtoReflect.Descriptor instead.
+func (*DeclareRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *DeclareRequest) GetEntries() []*RegistrationEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *DeclareRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RegistrationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Registrations []*Registration        `protobuf:"bytes,1,rep,name=registrations,proto3" json:"registrations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistrationsResponse) Reset() {
+	*x = RegistrationsResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistrationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistrationsResponse) ProtoMessage() {}
+
+func (x *RegistrationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistrationsResponse.ProtoReflect.Descriptor instead.
+func (*RegistrationsResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *RegistrationsResponse) GetRegistrations() []*Registration {
+	if x != nil {
+		return x.Registrations
+	}
+	return nil
+}
+
+type BeatRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Why the probe has failed, without its output. Empty: it has passed.
+	Failure       string `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeatRequest) Reset() {
+	*x = BeatRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeatRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeatRequest) ProtoMessage() {}
+
+func (x *BeatRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
+func (*BeatRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *BeatRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BeatRequest) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+type BeatResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Renewed       bool                   `protobuf:"varint,1,opt,name=renewed,proto3" json:"renewed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeatResponse) Reset() {
+	*x = BeatResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeatResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeatResponse) ProtoMessage() {}
+
+func (x *BeatResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeatResponse.ProtoReflect.Descriptor instead.
+func (*BeatResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *BeatResponse) GetRenewed() bool {
+	if x != nil {
+		return x.Renewed
+	}
+	return false
+}
+
+type PauseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: all.
+	Names []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	// In place of names: all that have a TTL, and only until the agent starts again.
+	Shutdown      bool `protobuf:"varint,2,opt,name=shutdown,proto3" json:"shutdown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseRequest) Reset() {
+	*x = PauseRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseRequest) ProtoMessage() {}
+
+func (x *PauseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
+func (*PauseRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *PauseRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *PauseRequest) GetShutdown() bool {
+	if x != nil {
+		return x.Shutdown
+	}
+	return false
+}
+
+type ResumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: all.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeRequest) Reset() {
+	*x = ResumeRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeRequest) ProtoMessage() {}
+
+func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
+func (*ResumeRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *ResumeRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 type WrittenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Peer ID.
@@ -8208,7 +8678,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8220,7 +8690,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8233,7 +8703,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -8259,7 +8729,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8271,7 +8741,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8284,7 +8754,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -8306,7 +8776,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8318,7 +8788,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8331,7 +8801,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -8362,7 +8832,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8374,7 +8844,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8387,7 +8857,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -8422,7 +8892,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8434,7 +8904,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8447,7 +8917,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -8487,7 +8957,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8969,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8512,7 +8982,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -8592,7 +9062,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8604,7 +9074,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8617,7 +9087,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -8675,7 +9145,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8687,7 +9157,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8700,7 +9170,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -8755,7 +9225,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8767,7 +9237,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8780,7 +9250,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -8815,7 +9285,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8827,7 +9297,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8840,7 +9310,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -8869,7 +9339,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8881,7 +9351,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8894,7 +9364,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -8923,7 +9393,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8935,7 +9405,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8948,7 +9418,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -8974,7 +9444,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8986,7 +9456,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8999,7 +9469,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -9039,7 +9509,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9051,7 +9521,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9064,7 +9534,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Host) GetName() string {
@@ -9222,7 +9692,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9234,7 +9704,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9247,7 +9717,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -9472,7 +9942,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9484,7 +9954,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9497,7 +9967,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *LockWait) GetPrefix() string {
@@ -9531,7 +10001,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9543,7 +10013,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9556,7 +10026,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -9636,7 +10106,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9648,7 +10118,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9661,7 +10131,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -9823,7 +10293,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9835,7 +10305,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9848,7 +10318,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -9901,7 +10371,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9913,7 +10383,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9926,7 +10396,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -9970,7 +10440,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9982,7 +10452,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9995,7 +10465,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -10060,7 +10530,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10072,7 +10542,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10085,7 +10555,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -10116,7 +10586,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10128,7 +10598,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10141,7 +10611,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -10176,7 +10646,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10188,7 +10658,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10201,7 +10671,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -10230,7 +10700,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10242,7 +10712,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10255,7 +10725,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -10299,7 +10769,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10311,7 +10781,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10324,7 +10794,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -10407,7 +10877,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10419,7 +10889,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10432,7 +10902,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -10450,7 +10920,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10462,7 +10932,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10475,7 +10945,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 type OrdersRequest struct {
@@ -10486,7 +10956,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10498,7 +10968,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10511,7 +10981,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 // OrdersResponse is one order.
@@ -10531,7 +11001,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10543,7 +11013,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10556,7 +11026,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -10605,7 +11075,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10617,7 +11087,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10630,7 +11100,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -10663,7 +11133,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10675,7 +11145,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10688,7 +11158,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -10732,7 +11202,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10744,7 +11214,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10757,7 +11227,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -10801,7 +11271,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10813,7 +11283,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10826,7 +11296,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -10858,7 +11328,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10870,7 +11340,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10883,7 +11353,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -10920,7 +11390,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10932,7 +11402,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10945,7 +11415,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -10982,7 +11452,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10994,7 +11464,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11007,7 +11477,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -11037,7 +11507,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11049,7 +11519,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11062,7 +11532,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -11118,7 +11588,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11130,7 +11600,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11143,7 +11613,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -11296,7 +11766,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11308,7 +11778,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11321,7 +11791,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -11431,7 +11901,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11443,7 +11913,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11456,7 +11926,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -11632,7 +12102,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11644,7 +12114,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11657,7 +12127,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -11718,7 +12188,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11730,7 +12200,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11743,7 +12213,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -11883,7 +12353,7 @@ type WavePace struct {
 
 func (x *WavePace) Reset() {
 	*x = WavePace{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11895,7 +12365,7 @@ func (x *WavePace) String() string {
 func (*WavePace) ProtoMessage() {}
 
 func (x *WavePace) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11908,7 +12378,7 @@ func (x *WavePace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
 func (*WavePace) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *WavePace) GetWaves() []string {
@@ -11937,7 +12407,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11949,7 +12419,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11962,7 +12432,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -11997,7 +12467,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12009,7 +12479,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12022,7 +12492,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -12074,7 +12544,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12086,7 +12556,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12099,7 +12569,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -12164,7 +12634,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12176,7 +12646,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12189,7 +12659,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -12221,7 +12691,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12233,7 +12703,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12246,7 +12716,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -12293,7 +12763,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12305,7 +12775,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12318,7 +12788,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -12366,7 +12836,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12378,7 +12848,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12391,7 +12861,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -12424,7 +12894,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12436,7 +12906,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12449,7 +12919,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Conflict) GetPath() string {
@@ -12525,7 +12995,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12537,7 +13007,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12550,7 +13020,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -12606,7 +13076,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12618,7 +13088,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12631,7 +13101,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -12688,7 +13158,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12700,7 +13170,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12713,7 +13183,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -12790,7 +13260,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12802,7 +13272,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12815,7 +13285,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -12930,7 +13400,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12942,7 +13412,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12955,7 +13425,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -13021,7 +13491,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13033,7 +13503,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13046,7 +13516,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -13086,7 +13556,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13098,7 +13568,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13111,7 +13581,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -13155,7 +13625,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13167,7 +13637,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13180,7 +13650,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -13227,7 +13697,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13239,7 +13709,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13252,7 +13722,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -13340,7 +13810,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13352,7 +13822,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13365,7 +13835,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -13435,7 +13905,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13447,7 +13917,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13460,7 +13930,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -13590,7 +14060,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13602,7 +14072,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13615,7 +14085,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
 }
 
 type WaitingResponse struct {
@@ -13628,7 +14098,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13640,7 +14110,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13653,7 +14123,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -13678,7 +14148,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13690,7 +14160,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13703,7 +14173,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -13744,7 +14214,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13756,7 +14226,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13803,7 +14273,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13815,7 +14285,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13906,7 +14376,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13918,7 +14388,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14051,7 +14521,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14063,7 +14533,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14076,7 +14546,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -14114,7 +14584,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14126,7 +14596,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14139,7 +14609,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -14500,7 +14970,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12)\n" +
 	"\x05entry\x18\x04 \x01(\v2\x13.syncagent.v1.EntryR\x05entry\x12\x1a\n" +
 	"\bincoming\x18\x05 \x01(\bR\bincoming\"\x0f\n" +
-	"\rStatusRequest\"\xc0\a\n" +
+	"\rStatusRequest\"\x82\b\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12\x18\n" +
@@ -14534,7 +15004,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"not_synced\x18( \x01(\bR\tnotSynced\x12\x18\n" +
 	"\ajoining\x18) \x03(\tR\ajoining\x12-\n" +
-	"\anotices\x18* \x03(\v2\x13.syncagent.v1.AlarmR\anotices\"\x91\x01\n" +
+	"\anotices\x18* \x03(\v2\x13.syncagent.v1.AlarmR\anotices\x12@\n" +
+	"\rregistrations\x18< \x03(\v2\x1a.syncagent.v1.RegistrationR\rregistrations\"\x91\x01\n" +
 	"\n" +
 	"OwnHistory\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12!\n" +
@@ -14855,7 +15326,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tLivePaths\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05paths\x18\x02 \x01(\x03R\x05paths\x12\x16\n" +
-	"\x06unseen\x18\x03 \x01(\x03R\x06unseen\"\xda\x01\n" +
+	"\x06unseen\x18\x03 \x01(\x03R\x06unseen\"\xfe\x01\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -14864,7 +15335,37 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\tR\x04lost\x12\x1c\n" +
 	"\tundeleted\x18\x05 \x01(\tR\tundeleted\x12\x18\n" +
 	"\arevived\x18\x06 \x01(\bR\arevived\x12\x1c\n" +
-	"\tdisplaces\x18\a \x01(\bR\tdisplaces\"Z\n" +
+	"\tdisplaces\x18\a \x01(\bR\tdisplaces\x12\"\n" +
+	"\funregistered\x18\b \x01(\bR\funregistered\"\x84\x01\n" +
+	"\fRegistration\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1e\n" +
+	"\n" +
+	"registered\x18\x03 \x01(\bR\n" +
+	"registered\x12\x16\n" +
+	"\x06paused\x18\x04 \x01(\bR\x06paused\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"\x80\x01\n" +
+	"\x11RegistrationEntry\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x18\n" +
+	"\anetwork\x18\x04 \x01(\tR\anetwork\x12\x15\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x03R\x05ttlMs\"d\n" +
+	"\x0eDeclareRequest\x129\n" +
+	"\aentries\x18\x01 \x03(\v2\x1f.syncagent.v1.RegistrationEntryR\aentries\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"Y\n" +
+	"\x15RegistrationsResponse\x12@\n" +
+	"\rregistrations\x18\x01 \x03(\v2\x1a.syncagent.v1.RegistrationR\rregistrations\";\n" +
+	"\vBeatRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\"(\n" +
+	"\fBeatResponse\x12\x18\n" +
+	"\arenewed\x18\x01 \x01(\bR\arenewed\"@\n" +
+	"\fPauseRequest\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
+	"\bshutdown\x18\x02 \x01(\bR\bshutdown\"%\n" +
+	"\rResumeRequest\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"Z\n" +
 	"\x0eWrittenRequest\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"G\n" +
@@ -15450,7 +15951,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bProgress\x12\x1d.syncagent.v1.ProgressRequest\x1a\x1e.syncagent.v1.ProgressResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x012\xa5\x01\n" +
 	"\x05Fleet\x12J\n" +
 	"\x05Hosts\x12\x1a.syncagent.v1.HostsRequest\x1a\x1b.syncagent.v1.HostsResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12P\n" +
-	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012X\n" +
+	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012\xda\x02\n" +
+	"\rRegistrations\x12V\n" +
+	"\aDeclare\x12\x1c.syncagent.v1.DeclareRequest\x1a#.syncagent.v1.RegistrationsResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12G\n" +
+	"\x04Beat\x12\x19.syncagent.v1.BeatRequest\x1a\x1a.syncagent.v1.BeatResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12R\n" +
+	"\x05Pause\x12\x1a.syncagent.v1.PauseRequest\x1a#.syncagent.v1.RegistrationsResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12T\n" +
+	"\x06Resume\x12\x1b.syncagent.v1.ResumeRequest\x1a#.syncagent.v1.RegistrationsResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x012X\n" +
 	"\n" +
 	"Membership\x12J\n" +
 	"\x05Leave\x12\x1a.syncagent.v1.LeaveRequest\x1a\x1b.syncagent.v1.LeaveResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x012\x89\x03\n" +
@@ -15480,7 +15986,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 167)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 175)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -15591,102 +16097,110 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*Stranded)(nil),                   // 106: syncagent.v1.Stranded
 	(*LivePaths)(nil),                  // 107: syncagent.v1.LivePaths
 	(*PathChange)(nil),                 // 108: syncagent.v1.PathChange
-	(*WrittenRequest)(nil),             // 109: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 110: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 111: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 112: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 113: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 114: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 115: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 116: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 117: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 118: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 119: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 120: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 121: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 122: syncagent.v1.Host
-	(*HostReport)(nil),                 // 123: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 124: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 125: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 126: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 127: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 128: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 129: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 130: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 131: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 132: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 133: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 134: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 135: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 136: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 137: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 138: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 139: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 140: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 141: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 142: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 143: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 144: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 145: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 146: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 147: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 148: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 149: syncagent.v1.ReportMirrorRequest
-	(*HeldFiles)(nil),                  // 150: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 151: syncagent.v1.MirrorState
-	(*WavePace)(nil),                   // 152: syncagent.v1.WavePace
-	(*MirrorFault)(nil),                // 153: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 154: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 155: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 156: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 157: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 158: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 159: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 160: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 161: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 162: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 163: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 164: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 165: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 166: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 167: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 168: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 169: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 170: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 171: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 172: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 173: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 174: syncagent.v1.WaitingHost
-	nil,                                // 175: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 176: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 177: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 178: syncagent.v1.KnownResponse.Answer
-	nil,                                // 179: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 180: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 181: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 182: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 183: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 184: google.protobuf.MethodOptions
+	(*Registration)(nil),               // 109: syncagent.v1.Registration
+	(*RegistrationEntry)(nil),          // 110: syncagent.v1.RegistrationEntry
+	(*DeclareRequest)(nil),             // 111: syncagent.v1.DeclareRequest
+	(*RegistrationsResponse)(nil),      // 112: syncagent.v1.RegistrationsResponse
+	(*BeatRequest)(nil),                // 113: syncagent.v1.BeatRequest
+	(*BeatResponse)(nil),               // 114: syncagent.v1.BeatResponse
+	(*PauseRequest)(nil),               // 115: syncagent.v1.PauseRequest
+	(*ResumeRequest)(nil),              // 116: syncagent.v1.ResumeRequest
+	(*WrittenRequest)(nil),             // 117: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 118: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 119: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 120: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 121: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 122: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 123: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 124: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 125: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 126: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 127: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 128: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 129: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 130: syncagent.v1.Host
+	(*HostReport)(nil),                 // 131: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 132: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 133: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 134: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 135: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 136: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 137: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 138: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 139: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 140: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 141: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 142: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 143: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 144: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 145: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 146: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 147: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 148: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 149: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 150: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 151: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 152: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 153: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 154: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 155: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 156: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 157: syncagent.v1.ReportMirrorRequest
+	(*HeldFiles)(nil),                  // 158: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 159: syncagent.v1.MirrorState
+	(*WavePace)(nil),                   // 160: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 161: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 162: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 163: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 164: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 165: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 166: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 167: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 168: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 169: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 170: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 171: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 172: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 173: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 174: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 175: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 176: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 177: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 178: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 179: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 180: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 181: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 182: syncagent.v1.WaitingHost
+	nil,                                // 183: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 184: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 185: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 186: syncagent.v1.KnownResponse.Answer
+	nil,                                // 187: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 188: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 189: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 190: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 191: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 192: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	182, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	182, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	182, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	183, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	190, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	190, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	190, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	191, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	20,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	24,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	112, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	120, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	175, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	176, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	177, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	178, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	183, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	183, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	184, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	185, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	186, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	191, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -15694,9 +16208,9 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
 	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	183, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	191, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	117, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	125, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
 	10,  // 29: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
 	42,  // 30: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -15714,228 +16228,239 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	60,  // 42: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
 	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	182, // 45: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	55,  // 46: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	182, // 47: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	64,  // 48: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	11,  // 49: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	62,  // 50: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	12,  // 51: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	75,  // 52: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	183, // 53: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	182, // 54: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	91,  // 55: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	94,  // 56: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	92,  // 57: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	93,  // 58: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	99,  // 59: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	94,  // 60: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	182, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	108, // 62: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	107, // 63: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	103, // 64: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	104, // 65: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	105, // 66: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	106, // 67: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	106, // 68: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	102, // 69: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	107, // 70: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	16,  // 71: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	16,  // 72: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	182, // 73: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	111, // 74: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	16,  // 75: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	115, // 76: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 77: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 78: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	17,  // 79: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	41,  // 80: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	117, // 81: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	16,  // 82: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	183, // 83: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	122, // 84: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 85: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	123, // 86: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 87: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	182, // 88: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	61,  // 89: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	174, // 90: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	147, // 91: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	146, // 92: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	125, // 93: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	179, // 94: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	144, // 95: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	124, // 96: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	40,  // 97: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	182, // 98: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	162, // 99: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	145, // 100: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	143, // 101: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	127, // 102: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	162, // 103: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	129, // 104: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	130, // 105: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	148, // 106: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	131, // 107: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	134, // 108: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	16,  // 109: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	143, // 110: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	141, // 111: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	142, // 112: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	180, // 113: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	13,  // 114: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	148, // 115: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	162, // 116: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	131, // 117: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	128, // 118: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	34,  // 119: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	32,  // 120: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	63,  // 121: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	65,  // 122: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	171, // 123: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	169, // 124: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	162, // 125: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	162, // 126: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	154, // 127: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	162, // 128: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	151, // 129: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	150, // 130: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	181, // 131: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	153, // 132: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	64,  // 133: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	64,  // 134: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	162, // 135: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	162, // 136: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	152, // 137: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	161, // 138: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	158, // 139: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	155, // 140: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 141: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	156, // 142: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	162, // 143: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	160, // 144: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	160, // 145: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	160, // 146: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	162, // 147: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	170, // 148: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	165, // 149: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	163, // 150: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	162, // 151: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	161, // 152: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	159, // 153: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	163, // 154: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	162, // 155: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	157, // 156: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 157: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	166, // 158: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	162, // 159: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 160: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 161: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	112, // 162: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	168, // 163: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	167, // 164: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 165: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 166: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	174, // 167: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	182, // 168: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 169: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	182, // 170: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	182, // 171: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	184, // 172: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 173: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 174: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 175: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 176: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 177: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 178: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 179: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 180: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 181: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 182: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 183: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 184: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 185: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	116, // 186: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	118, // 187: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 188: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 189: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 190: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 191: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 192: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 193: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 194: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 195: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 196: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	113, // 197: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 198: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 199: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 200: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 201: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	149, // 202: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 203: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 204: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 205: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	120, // 206: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	172, // 207: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	79,  // 208: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 209: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 210: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 211: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 212: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	109, // 213: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	132, // 214: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	135, // 215: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	137, // 216: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	139, // 217: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 218: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 219: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 220: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 221: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 222: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 223: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 224: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 225: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 226: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 227: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 228: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 229: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 230: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	119, // 231: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 232: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 233: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 234: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 235: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 236: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 237: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 238: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 239: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 240: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	114, // 241: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 242: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 243: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 244: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 245: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	164, // 246: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 247: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 248: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 249: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	121, // 250: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	173, // 251: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	80,  // 252: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 253: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 254: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 255: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 256: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	110, // 257: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	133, // 258: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	136, // 259: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	138, // 260: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	140, // 261: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	218, // [218:262] is the sub-list for method output_type
-	174, // [174:218] is the sub-list for method input_type
-	173, // [173:174] is the sub-list for extension type_name
-	172, // [172:173] is the sub-list for extension extendee
-	0,   // [0:172] is the sub-list for field type_name
+	109, // 45: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
+	190, // 46: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	55,  // 47: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	190, // 48: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	64,  // 49: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	11,  // 50: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	62,  // 51: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	12,  // 52: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	75,  // 53: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	191, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	190, // 55: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	91,  // 56: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	94,  // 57: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	92,  // 58: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	93,  // 59: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	99,  // 60: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	94,  // 61: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	190, // 62: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	108, // 63: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	107, // 64: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	103, // 65: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	104, // 66: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	105, // 67: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	106, // 68: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	106, // 69: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	102, // 70: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	107, // 71: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	16,  // 72: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	16,  // 73: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	110, // 74: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	109, // 75: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	190, // 76: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	119, // 77: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	16,  // 78: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	123, // 79: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 80: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 81: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	17,  // 82: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	41,  // 83: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	125, // 84: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	16,  // 85: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	191, // 86: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	130, // 87: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 88: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	131, // 89: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 90: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	190, // 91: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	61,  // 92: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	182, // 93: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	155, // 94: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	154, // 95: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	133, // 96: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	187, // 97: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	152, // 98: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	132, // 99: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	40,  // 100: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	190, // 101: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	170, // 102: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	153, // 103: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	151, // 104: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	135, // 105: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	170, // 106: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	137, // 107: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	138, // 108: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	156, // 109: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	139, // 110: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	142, // 111: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	16,  // 112: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	151, // 113: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	149, // 114: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	150, // 115: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	188, // 116: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	13,  // 117: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	156, // 118: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	170, // 119: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	139, // 120: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	136, // 121: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	34,  // 122: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	32,  // 123: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	63,  // 124: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	65,  // 125: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	179, // 126: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	177, // 127: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	170, // 128: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	170, // 129: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	162, // 130: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	170, // 131: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	159, // 132: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	158, // 133: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	189, // 134: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	161, // 135: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	64,  // 136: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	64,  // 137: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	170, // 138: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	170, // 139: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	160, // 140: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	169, // 141: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	166, // 142: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	163, // 143: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 144: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	164, // 145: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	170, // 146: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	168, // 147: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	168, // 148: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	168, // 149: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	170, // 150: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	178, // 151: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	173, // 152: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	171, // 153: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	170, // 154: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	169, // 155: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	167, // 156: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	171, // 157: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	170, // 158: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	165, // 159: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 160: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	174, // 161: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	170, // 162: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 163: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 164: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	120, // 165: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	176, // 166: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	175, // 167: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 168: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 169: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	182, // 170: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	190, // 171: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 172: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	190, // 173: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	190, // 174: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	192, // 175: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 176: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 177: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 178: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 179: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 180: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 181: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 182: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 183: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 184: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 185: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 186: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 187: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 188: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	124, // 189: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	126, // 190: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 191: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 192: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 193: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 194: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 195: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 196: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 197: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 198: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 199: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	121, // 200: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 201: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 202: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 203: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 204: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	157, // 205: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 206: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 207: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 208: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	128, // 209: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	180, // 210: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	111, // 211: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	113, // 212: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	115, // 213: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	116, // 214: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	79,  // 215: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 216: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 217: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 218: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 219: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	117, // 220: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	140, // 221: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	143, // 222: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	145, // 223: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	147, // 224: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 225: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 226: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 227: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 228: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 229: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 230: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 231: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 232: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 233: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 234: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 235: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 236: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 237: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	127, // 238: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 239: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 240: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 241: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 242: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 243: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 244: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 245: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 246: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 247: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	122, // 248: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 249: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 250: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 251: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 252: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	172, // 253: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 254: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 255: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 256: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	129, // 257: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	181, // 258: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	112, // 259: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	114, // 260: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	112, // 261: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	112, // 262: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	80,  // 263: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 264: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 265: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 266: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 267: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	118, // 268: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	141, // 269: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	144, // 270: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	146, // 271: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	148, // 272: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	225, // [225:273] is the sub-list for method output_type
+	177, // [177:225] is the sub-list for method input_type
+	176, // [176:177] is the sub-list for extension type_name
+	175, // [175:176] is the sub-list for extension extendee
+	0,   // [0:175] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -15960,16 +16485,16 @@ func file_agent_api_v1_syncagent_proto_init() {
 	file_agent_api_v1_syncagent_proto_msgTypes[30].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[50].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[101].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[109].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   167,
+			NumMessages:   175,
 			NumExtensions: 1,
-			NumServices:   10,
+			NumServices:   11,
 		},
 		GoTypes:           file_agent_api_v1_syncagent_proto_goTypes,
 		DependencyIndexes: file_agent_api_v1_syncagent_proto_depIdxs,

@@ -37,6 +37,8 @@ type Op struct {
 	Past bool
 	// Complete, in the first operation of a write, says that no other write belongs with it: see record.HLC.Complete.
 	Complete bool
+	// Registration marks the value or delete as one that a host keeps about itself: see record.Entry.IsRegistration.
+	Registration bool
 }
 
 // Write is a caller that waits for its write. The caller's goroutine has done everything that needs no rows.
@@ -143,6 +145,9 @@ func (l *Loop) entry(op *Op) (*record.Entry, error) {
 	}
 	if _, err := l.Rand.Read(e.Salt[:]); err != nil {
 		return nil, fmt.Errorf("make salt: %w", err)
+	}
+	if op.Registration {
+		e.MarkRegistration()
 	}
 	return e, nil
 }

@@ -40,6 +40,8 @@ const (
 	WorkName = "syncagent.v1.Work"
 	// FleetName is the fully-qualified name of the Fleet service.
 	FleetName = "syncagent.v1.Fleet"
+	// RegistrationsName is the fully-qualified name of the Registrations service.
+	RegistrationsName = "syncagent.v1.Registrations"
 	// MembershipName is the fully-qualified name of the Membership service.
 	MembershipName = "syncagent.v1.Membership"
 	// PolicyName is the fully-qualified name of the Policy service.
@@ -124,6 +126,14 @@ const (
 	FleetHostsProcedure = "/syncagent.v1.Fleet/Hosts"
 	// FleetWaitingProcedure is the fully-qualified name of the Fleet's Waiting RPC.
 	FleetWaitingProcedure = "/syncagent.v1.Fleet/Waiting"
+	// RegistrationsDeclareProcedure is the fully-qualified name of the Registrations's Declare RPC.
+	RegistrationsDeclareProcedure = "/syncagent.v1.Registrations/Declare"
+	// RegistrationsBeatProcedure is the fully-qualified name of the Registrations's Beat RPC.
+	RegistrationsBeatProcedure = "/syncagent.v1.Registrations/Beat"
+	// RegistrationsPauseProcedure is the fully-qualified name of the Registrations's Pause RPC.
+	RegistrationsPauseProcedure = "/syncagent.v1.Registrations/Pause"
+	// RegistrationsResumeProcedure is the fully-qualified name of the Registrations's Resume RPC.
+	RegistrationsResumeProcedure = "/syncagent.v1.Registrations/Resume"
 	// MembershipLeaveProcedure is the fully-qualified name of the Membership's Leave RPC.
 	MembershipLeaveProcedure = "/syncagent.v1.Membership/Leave"
 	// PolicyShowProcedure is the fully-qualified name of the Policy's Show RPC.
@@ -1426,6 +1436,162 @@ func (UnimplementedFleetHandler) Hosts(context.Context, *connect.Request[v1.Host
 
 func (UnimplementedFleetHandler) Waiting(context.Context, *connect.Request[v1.WaitingRequest]) (*connect.Response[v1.WaitingResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Fleet.Waiting is not implemented"))
+}
+
+// RegistrationsClient is a client for the syncagent.v1.Registrations service.
+type RegistrationsClient interface {
+	// Declare replaces the registrations that this host has from the services file. It is for callers with all rights of the agent.
+	Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error)
+	// Beat reports the probe of one of those that has a TTL. The agent renews the value if it has passed. It is for the same callers.
+	Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error)
+	// Pause deletes the values of registrations, and keeps them away until Resume.
+	Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error)
+	// Resume ends a pause. A value with a TTL returns when its probe passes.
+	Resume(context.Context, *connect.Request[v1.ResumeRequest]) (*connect.Response[v1.RegistrationsResponse], error)
+}
+
+// NewRegistrationsClient constructs a client for the syncagent.v1.Registrations service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewRegistrationsClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RegistrationsClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	registrationsMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Registrations").Methods()
+	return &registrationsClient{
+		declare: connect.NewClient[v1.DeclareRequest, v1.RegistrationsResponse](
+			httpClient,
+			baseURL+RegistrationsDeclareProcedure,
+			connect.WithSchema(registrationsMethods.ByName("Declare")),
+			connect.WithClientOptions(opts...),
+		),
+		beat: connect.NewClient[v1.BeatRequest, v1.BeatResponse](
+			httpClient,
+			baseURL+RegistrationsBeatProcedure,
+			connect.WithSchema(registrationsMethods.ByName("Beat")),
+			connect.WithClientOptions(opts...),
+		),
+		pause: connect.NewClient[v1.PauseRequest, v1.RegistrationsResponse](
+			httpClient,
+			baseURL+RegistrationsPauseProcedure,
+			connect.WithSchema(registrationsMethods.ByName("Pause")),
+			connect.WithClientOptions(opts...),
+		),
+		resume: connect.NewClient[v1.ResumeRequest, v1.RegistrationsResponse](
+			httpClient,
+			baseURL+RegistrationsResumeProcedure,
+			connect.WithSchema(registrationsMethods.ByName("Resume")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// registrationsClient implements RegistrationsClient.
+type registrationsClient struct {
+	declare *connect.Client[v1.DeclareRequest, v1.RegistrationsResponse]
+	beat    *connect.Client[v1.BeatRequest, v1.BeatResponse]
+	pause   *connect.Client[v1.PauseRequest, v1.RegistrationsResponse]
+	resume  *connect.Client[v1.ResumeRequest, v1.RegistrationsResponse]
+}
+
+// Declare calls syncagent.v1.Registrations.Declare.
+func (c *registrationsClient) Declare(ctx context.Context, req *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error) {
+	return c.declare.CallUnary(ctx, req)
+}
+
+// Beat calls syncagent.v1.Registrations.Beat.
+func (c *registrationsClient) Beat(ctx context.Context, req *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error) {
+	return c.beat.CallUnary(ctx, req)
+}
+
+// Pause calls syncagent.v1.Registrations.Pause.
+func (c *registrationsClient) Pause(ctx context.Context, req *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error) {
+	return c.pause.CallUnary(ctx, req)
+}
+
+// Resume calls syncagent.v1.Registrations.Resume.
+func (c *registrationsClient) Resume(ctx context.Context, req *connect.Request[v1.ResumeRequest]) (*connect.Response[v1.RegistrationsResponse], error) {
+	return c.resume.CallUnary(ctx, req)
+}
+
+// RegistrationsHandler is an implementation of the syncagent.v1.Registrations service.
+type RegistrationsHandler interface {
+	// Declare replaces the registrations that this host has from the services file. It is for callers with all rights of the agent.
+	Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error)
+	// Beat reports the probe of one of those that has a TTL. The agent renews the value if it has passed. It is for the same callers.
+	Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error)
+	// Pause deletes the values of registrations, and keeps them away until Resume.
+	Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error)
+	// Resume ends a pause. A value with a TTL returns when its probe passes.
+	Resume(context.Context, *connect.Request[v1.ResumeRequest]) (*connect.Response[v1.RegistrationsResponse], error)
+}
+
+// NewRegistrationsHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewRegistrationsHandler(svc RegistrationsHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	registrationsMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Registrations").Methods()
+	registrationsDeclareHandler := connect.NewUnaryHandler(
+		RegistrationsDeclareProcedure,
+		svc.Declare,
+		connect.WithSchema(registrationsMethods.ByName("Declare")),
+		connect.WithHandlerOptions(opts...),
+	)
+	registrationsBeatHandler := connect.NewUnaryHandler(
+		RegistrationsBeatProcedure,
+		svc.Beat,
+		connect.WithSchema(registrationsMethods.ByName("Beat")),
+		connect.WithHandlerOptions(opts...),
+	)
+	registrationsPauseHandler := connect.NewUnaryHandler(
+		RegistrationsPauseProcedure,
+		svc.Pause,
+		connect.WithSchema(registrationsMethods.ByName("Pause")),
+		connect.WithHandlerOptions(opts...),
+	)
+	registrationsResumeHandler := connect.NewUnaryHandler(
+		RegistrationsResumeProcedure,
+		svc.Resume,
+		connect.WithSchema(registrationsMethods.ByName("Resume")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/syncagent.v1.Registrations/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case RegistrationsDeclareProcedure:
+			registrationsDeclareHandler.ServeHTTP(w, r)
+		case RegistrationsBeatProcedure:
+			registrationsBeatHandler.ServeHTTP(w, r)
+		case RegistrationsPauseProcedure:
+			registrationsPauseHandler.ServeHTTP(w, r)
+		case RegistrationsResumeProcedure:
+			registrationsResumeHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedRegistrationsHandler returns CodeUnimplemented from all methods.
+type UnimplementedRegistrationsHandler struct{}
+
+func (UnimplementedRegistrationsHandler) Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Registrations.Declare is not implemented"))
+}
+
+func (UnimplementedRegistrationsHandler) Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Registrations.Beat is not implemented"))
+}
+
+func (UnimplementedRegistrationsHandler) Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Registrations.Pause is not implemented"))
+}
+
+func (UnimplementedRegistrationsHandler) Resume(context.Context, *connect.Request[v1.ResumeRequest]) (*connect.Response[v1.RegistrationsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Registrations.Resume is not implemented"))
 }
 
 // MembershipClient is a client for the syncagent.v1.Membership service.

@@ -269,6 +269,14 @@ var table = []row{
 	{of: "Policy.Preview", line: "acl diff $D/policy", promise: "it tells that a value would be lost", client: true, before: dropsClient, atOnce: tellsOfLoss},
 	{of: "Policy.Written", line: "acl revoke $CLIENT --since 30d", promise: "it lists all that the key wrote", client: true, atOnce: prints("$SIGNED")},
 
+	// These hosts have no registrations; registrations.txtar has the rest.
+	{of: "registrations pause", line: "registrations pause web", promise: "the host has that registration", refused: true},
+	{of: "registrations resume", line: "registrations resume web", promise: "the host has that registration", refused: true},
+	{of: "Registrations.Pause", request: `{"names":["web"]}`, promise: "the host has that registration", refused: true},
+	{of: "Registrations.Resume", request: `{"names":["web"]}`, promise: "the host has that registration", refused: true},
+	{of: "Registrations.Declare", request: `{"entries":[{"name":"web","path":"$P/sec/b","text":"changed"}]}`, promise: "each host has a path of its own", refused: true},
+	{of: "Registrations.Beat", request: `{"name":"web"}`, promise: "it writes nothing that was not declared", effect: unchanged},
+
 	// These change how the host stands to the others, so they come last.
 	{of: "agent", line: "agent", promise: "it has stopped as it was told to, and all readers get what it has taken", runner: asAgent, effect: changed},
 	{of: "peers pause", line: "peers pause", promise: "the host has no connection", atOnce: isAlone, after: resumes},

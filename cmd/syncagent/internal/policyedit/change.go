@@ -55,6 +55,7 @@ type change struct {
 	rescued   []string  // what only --keep prevents, for a refusal that advises --drop
 	keepsPast bool      // the values of the keys that the text puts out are meant to stay
 	unchecked error     // why keep lines of a revoked key may have stayed
+	leftovers leftovers // to delete once it is in force
 	signed    []byte    // once it is in force
 }
 

@@ -54,6 +54,7 @@ func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error
 		routine := o.routine(p)
 		p.keepsPast = routine || o.keepAll
 		e, err := settle(ctx, env, p, o, previewOptions{askReaders: o.revokes == "", voided: routine || o.keep || o.keepAll})
+		p.noteUnregistered(env, e)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

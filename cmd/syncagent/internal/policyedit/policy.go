@@ -178,7 +178,7 @@ func putInForce(ctx context.Context, env *cli.Env, admin *signing.Admin, p *chan
 	for _, fork := range open {
 		env.Warn("%s was made at the same time elsewhere, and is not merged: `syncagent acl log` says what to do", NameOf(fork))
 	}
-	return nil
+	return p.leftovers.remove(ctx, env)
 }
 
 // showInForce prints the result of a change.

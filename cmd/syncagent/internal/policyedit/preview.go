@@ -24,6 +24,7 @@ type effect struct {
 	kept                map[acl.Keep]record.PublicKey // keep lines for versions of revoked keys, with those keys
 	expelled            []acl.KeyLine                 // hosts of invitations that the text revokes
 	voided              voidedVersions
+	unregistered        []*apiv1.PathChange // registrations that end
 }
 
 // current returns the versions whose loss would change a path.
@@ -89,6 +90,8 @@ func liveOf(l *apiv1.LivePaths) acl.Live {
 
 func (e *effect) addChange(c *apiv1.PathChange) error {
 	switch {
+	case c.GetUnregistered():
+		e.unregistered = append(e.unregistered, c)
 	case c.GetDisplaces():
 		e.displacing.add(c)
 	case c.GetRevived():

@@ -90,6 +90,9 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 		return nil, err
 	}
+	if err := c.refuseOldHosts(ctx, env); err != nil {
+		return nil, err
+	}
 	if !o.Overwrite {
 		if err := c.refuseOutdated(); err != nil {
 			return nil, err
@@ -192,6 +195,7 @@ func (c *comparison) refuseOutdated() error {
 // anything changes.
 func (c *comparison) warn(ctx context.Context, env *cli.Env, next policyedit.Policies, supplied []string) (changes bool) {
 	changes = showPlan(ctx, env, c, supplied)
+	changes = c.showRegistrations(env) || changes
 	hintRules(env, slices.Concat(warnOfRights(env, c.policy, &c.file), warnOfLockRules(ctx, env, next.ShowPolicy, c.policy, &c.file)))
 	warnOfStopped(env, askReports(ctx, env), c.running, &c.file)
 	return changes
@@ -239,7 +243,7 @@ func showChanges(env *cli.Env, running runningFiles, after *services.File) {
 	for _, h := range running.hosts {
 		pair := [2]*role{old.of(running.on(h), h), next.of(h)}
 		if _, known := compared[pair]; !known {
-			compared[pair] = services.Compare(pair[0].services, pair[1].services)
+			compared[pair] = compareRoles(pair[0], pair[1])
 		}
 		for _, c := range compared[pair] {
 			changes = append(changes, hostChange{h.Alias, c})

@@ -77,6 +77,9 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 			return nil, err
 		}
+		if err := c.refuseOldHosts(ctx, env); err != nil {
+			return nil, err
+		}
 	}
 	p.Rules, p.Outdated = c.rules, c.refuseOutdated()
 	quiet := env.Aside(env.Stderr)
@@ -90,6 +93,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 				p.add(group, e)
 			}
 		}
+		p.addRegistrations(group)
 	}
 	return p, nil
 }

@@ -1,6 +1,9 @@
 package servicesedit
 
-import "syncagent/agent/services"
+import (
+	"syncagent/agent/services"
+	"syncagent/sync/spec"
+)
 
 // roles has the services that a file gives to hosts. It works them out once for each role.
 type roles struct {
@@ -9,7 +12,10 @@ type roles struct {
 }
 
 // role is shared by the hosts that get the same services from a file. Nobody changes it.
-type role struct{ services []services.Definition }
+type role struct {
+	services      []services.Definition
+	registrations []spec.Registration
+}
 
 func rolesOf(file *services.File) roles { return roles{file, map[string]*role{}} }
 
@@ -18,7 +24,7 @@ func (r roles) of(h services.Host) *role {
 	name := r.file.Role(h)
 	if r.seen[name] == nil {
 		all, _ := r.file.For(h.Alias, h.Groups)
-		r.seen[name] = &role{all}
+		r.seen[name] = &role{all, r.file.RegistrationsOf(h.Groups...)}
 	}
 	return r.seen[name]
 }

@@ -105,19 +105,25 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 		subjects[i] = append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
 	}
 	for _, group := range file.Groups() {
-		for _, d := range file.Of(group) {
-			for _, n := range needsOf(&d) {
-				l := lack{need: n, group: group, service: d.String()}
-				for i, h := range hosts {
-					grants := func(subject string) bool { return n.partlyGranted(bySubject[subject], h.Alias) }
-					if slices.Contains(h.Groups, group) && !slices.ContainsFunc(subjects[i], grants) {
-						l.hosts = append(l.hosts, h.Alias)
-					}
-				}
-				if len(l.hosts) > 0 {
-					all = append(all, l)
+		look := func(service string, n need) {
+			l := lack{need: n, group: group, service: service}
+			for i, h := range hosts {
+				grants := func(subject string) bool { return n.partlyGranted(bySubject[subject], h.Alias) }
+				if slices.Contains(h.Groups, group) && !slices.ContainsFunc(subjects[i], grants) {
+					l.hosts = append(l.hosts, h.Alias)
 				}
 			}
+			if len(l.hosts) > 0 {
+				all = append(all, l)
+			}
+		}
+		for _, d := range file.Of(group) {
+			for _, n := range needsOf(&d) {
+				look(d.String(), n)
+			}
+		}
+		for _, r := range file.RegistrationsOf(group) {
+			look("registration "+r.Title(), need{beforeAddress(r.Path), acl.Write})
 		}
 	}
 	return all

@@ -85,6 +85,9 @@ func statusRows(env *cli.Env, s *apiv1.StatusResponse, terminal bool) [][]string
 	for _, line := range s.GetJoining() {
 		joining = append(joining, []string{"joining", visible(line)})
 	}
+	for _, r := range s.GetRegistrations() {
+		files = append(files, []string{"registration", registrationLine(r)})
+	}
 	for _, x := range s.GetIndexes() {
 		indexes = append(indexes, []string{"index", indexLine(x)})
 	}
@@ -92,6 +95,20 @@ func statusRows(env *cli.Env, s *apiv1.StatusResponse, terminal bool) [][]string
 		return slices.Concat(first, joining, files, storeRows(env, s, env.Verbose), indexes)
 	}
 	return slices.Concat(first, storeRows(env, s, true), files, indexes, joining)
+}
+
+// registrationLine leaves the error to the alarm.
+func registrationLine(r *apiv1.Registration) string {
+	state := "not registered"
+	switch {
+	case r.GetPaused():
+		state = "paused until `syncagent registrations resume`"
+	case r.GetError() != "":
+		state = "failing"
+	case r.GetRegistered():
+		state = "ok"
+	}
+	return visible(r.GetName() + " -> " + r.GetPath() + ": " + state)
 }
 
 // storeRows describes the policy, the peers and the store.

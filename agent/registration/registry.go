@@ -1,0 +1,332 @@
+package registration
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/crdtstore"
+	"syncagent/internal/pause"
+	"syncagent/internal/record"
+	"syncagent/sync/spec"
+)
+
+// lookInterval is how soon a new address, name or policy is noticed, or a fact that somebody has overwritten.
+const lookInterval = 5 * time.Second
+
+// Options are what a Registry is given.
+type Options struct {
+	Store *crdtstore.Store
+	Self  record.PublicKey
+	Dir   string                         // for its state
+	Alarm func(byPath map[string]string) // gets all that is wrong at present
+	Log   *slog.Logger
+}
+
+// Registry writes the registrations of a host. It is safe for concurrent use. All methods but Configure and Status may wait for the store.
+type Registry struct {
+	o       Options
+	changed pause.Signal
+
+	configured atomic.Pointer[[]spec.Registration]
+	status     atomic.Pointer[[]*apiv1.Registration]
+
+	mu       sync.Mutex
+	state    *state
+	settled  []value        // as of the last look
+	beats    map[entry]beat // the last one of each heartbeat
+	stopping bool           // the host shuts down, so heartbeats are withdrawn
+	left     bool           // the host leaves the network, so all are
+}
+
+// beat is the outcome of a probe and of the renewal after it.
+type beat struct {
+	at      time.Time // before the first one: when the entry came
+	renewed bool
+	failure string
+}
+
+// New returns a Registry with the entries of a configuration.
+func New(configured []spec.Registration, o Options) *Registry {
+	s, err := openState(filepath.Join(o.Dir, "registrations.json"))
+	if err != nil {
+		o.Log.Warn("the record of the registrations is lost: pauses end, and values of removed entries stay", "error", err)
+	}
+	r := &Registry{o: o, changed: pause.NewSignal(), state: s, beats: map[entry]beat{}}
+	r.configured.Store(&configured)
+	r.status.Store(new([]*apiv1.Registration))
+	return r
+}
+
+// Configure replaces the entries of the configuration.
+func (r *Registry) Configure(entries []spec.Registration) {
+	r.configured.Store(&entries)
+	r.changed.Notify()
+}
+
+// Run keeps the values, and probes the entries of the configuration, until ctx ends. It deletes nothing then: the agent may only restart.
+func (r *Registry) Run(ctx context.Context) error {
+	probers := Probers{Log: r.o.Log, Beat: func(ctx context.Context, name, failure string) bool { return r.Beat(ctx, name, failure, false) }}
+	defer probers.Stop()
+	for {
+		configured := *r.configured.Load() // first, so that no probe is newer than the look
+		r.mu.Lock()
+		_ = r.settle(ctx) // the alarms have it
+		r.mu.Unlock()
+		probers.Set(ctx, configured)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.changed:
+		case <-pause.Beat(lookInterval):
+		}
+	}
+}
+
+// Status describes the registrations as of the last look.
+func (r *Registry) Status() []*apiv1.Registration { return *r.status.Load() }
+
+// Declare replaces the entries from the services file. With dryRun it only says what would keep each of them from being written.
+func (r *Registry) Declare(ctx context.Context, messages []*apiv1.RegistrationEntry, dryRun bool) ([]*apiv1.Registration, error) {
+	entries := entriesOf(messages)
+	if len(entries) > spec.MaxRegistrations {
+		return nil, api.Errorf(api.CodeTooLarge, "%d registrations, the limit is %d", len(entries), spec.MaxRegistrations)
+	}
+	for _, e := range entries {
+		if err := e.check(); err != nil {
+			return nil, api.Errorf(api.CodeBadRequest, "%w", err)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if dryRun {
+		var all []*apiv1.Registration
+		for _, v := range r.values(entries) {
+			if v.ofGroups && !errors.Is(v.err, errClash) { // as for services, a clash on one host stops no file
+				all = append(all, v.message())
+			}
+		}
+		return all, nil
+	}
+	if !slices.Equal(entries, r.state.OfGroups) {
+		r.state.OfGroups = entries
+		_ = r.settle(ctx) // the alarms have it
+	}
+	return nil, r.state.save()
+}
+
+// Beat takes the result of a probe, and renews the heartbeat if there is no failure. OfGroups says where the entry is from.
+func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool) (renewed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.settled, func(v value) bool { return v.Name == name && v.ofGroups == ofGroups && v.TTL > 0 })
+	if i < 0 {
+		return false
+	}
+	v, now := r.settled[i], beat{at: time.Now()}
+	switch {
+	case v.withdrawn || v.err != nil:
+	case failure != "":
+		now.failure = failure
+	default:
+		if err := r.write(ctx, v, v.TTL); err != nil {
+			now.failure = err.Error()
+		}
+		now.renewed = now.failure == ""
+	}
+	if last := r.beats[v.entry]; last.renewed != now.renewed || last.failure != now.failure {
+		r.changed.Notify() // for the status and the alarms
+	}
+	r.beats[v.entry] = now
+	return now.renewed
+}
+
+// Pause deletes the values of the named entries, and keeps them away until Resume. No name means all.
+func (r *Registry) Pause(ctx context.Context, names []string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	chosen, err := r.choose(names)
+	if err != nil {
+		return err
+	}
+	r.state.Paused = append(r.state.Paused, chosen...)
+	return r.settle(ctx)
+}
+
+// Resume ends the pause of the named entries. A fact is written at once, and a heartbeat when its probe passes.
+func (r *Registry) Resume(ctx context.Context, names []string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	chosen, err := r.choose(names)
+	if err != nil {
+		return err
+	}
+	r.stopping = false
+	r.state.Paused = slices.DeleteFunc(r.state.Paused, func(e entry) bool { return slices.ContainsFunc(chosen, e.continues) })
+	return r.settle(ctx)
+}
+
+// Shutdown deletes the heartbeats, and keeps them away until the agent starts again.
+func (r *Registry) Shutdown(ctx context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stopping = true
+	return r.settle(ctx)
+}
+
+// Leave deletes all values, and keeps them away until the agent starts again, or until it is called with false.
+func (r *Registry) Leave(ctx context.Context, leaves bool) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.left = leaves
+	return r.settle(ctx)
+}
+
+// choose returns the entries with these names; all if there is no name.
+func (r *Registry) choose(names []string) ([]entry, error) {
+	all := slices.Concat(entriesOf(Messages(*r.configured.Load())), r.state.OfGroups)
+	if len(all) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "this host has no registrations").WithHint("run this on the host that registers itself")
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(e entry) bool { return e.Name == name }) {
+			return nil, api.Errorf(api.CodeNotFound, "this host has no registration %q", name).WithHint("`syncagent status` lists them")
+		}
+	}
+	return slices.DeleteFunc(all, func(e entry) bool { return len(names) > 0 && !slices.Contains(names, e.Name) }), nil
+}
+
+// settle makes the store agree with the entries, except for renewals. It returns what has kept a value from going, or the state from the disk.
+func (r *Registry) settle(ctx context.Context) (failed error) {
+	values := r.values(r.state.OfGroups)
+	var status []*apiv1.Registration
+	var paused []entry
+	faults, beats := map[string]string{}, map[entry]beat{}
+	for _, v := range values {
+		var registered bool
+		if v.err == nil && !v.withdrawn {
+			registered, v.err = r.keep(ctx, v)
+		}
+		if v.TTL > 0 {
+			beats[v.entry] = cmp.Or(r.beats[v.entry], beat{at: time.Now()})
+			v.err = cmp.Or(v.err, beats[v.entry].fault(v.TTL))
+		}
+		if v.paused {
+			paused = append(paused, v.entry)
+		}
+		m := v.message()
+		m.Registered = registered
+		status = append(status, m)
+		if m.GetError() != "" && !errors.Is(v.err, errNoName) { // other alarms say why a host has not joined
+			faults[m.GetPath()] = "registration " + v.Name + ": " + m.GetError()
+		}
+	}
+	r.settled, r.beats, r.state.Paused = values, beats, paused
+	for path, name := range r.state.Written {
+		if slices.ContainsFunc(values, func(v value) bool { return v.claims(path, name) }) {
+			continue
+		}
+		if err := r.remove(ctx, path); err != nil {
+			failed = fmt.Errorf("registration %s: its value cannot be deleted: %w", name, err)
+			faults[path] = failed.Error()
+		}
+	}
+	r.status.Store(&status)
+	if ctx.Err() == nil {
+		r.o.Alarm(faults)
+	}
+	return errors.Join(failed, r.state.save())
+}
+
+// fault says why a heartbeat with this last beat is not renewed.
+func (b beat) fault(ttl time.Duration) error {
+	if time.Since(b.at) > ttl+lookInterval {
+		return errors.New("its probe does not run: `systemctl status syncagent-services` says why")
+	}
+	if b.failure != "" {
+		return errors.New(b.failure)
+	}
+	return nil
+}
+
+// keep writes a fact if the store lacks it, and reports whether the store has the value.
+func (r *Registry) keep(ctx context.Context, v value) (registered bool, err error) {
+	stored, marked, err := r.stored(v.path)
+	if err != nil {
+		return false, err
+	}
+	if stored != nil { // the entry may have had another name, or the record was lost
+		r.state.Written[v.path] = v.Name
+	}
+	if v.TTL > 0 {
+		if stored != nil && stored.Expires.IsZero() { // it was a fact, which would stay if the probe never passed
+			err = r.write(ctx, v, v.TTL)
+		}
+		return stored != nil, err
+	}
+	least, most := r.factLifetime()
+	if stored != nil && marked && string(stored.Value) == v.text {
+		lasting := stored.Expires.IsZero()
+		if (most == 0 && lasting) || (most > 0 && !lasting && stored.Expires.Sub(r.o.Store.AgentTime()) >= least) {
+			return true, nil
+		}
+	}
+	err = r.write(ctx, v, most)
+	return err == nil, err
+}
+
+// factLifetime returns zeros, unless this host is retired when it stays away. No command would remove its facts then, so they expire in
+// the span in which that happens.
+func (r *Registry) factLifetime() (least, most time.Duration) {
+	guest, invited := r.o.Store.Policy().Guest(r.o.Self)
+	if !invited || guest.Permanent() {
+		return 0, 0
+	}
+	return guest.Away(), guest.Away() + guest.HeartbeatGap()
+}
+
+func (r *Registry) stored(path string) (own *crdtstore.Item, marked bool, err error) {
+	snapshot, err := r.o.Store.Snapshot()
+	if err != nil {
+		return nil, false, err
+	}
+	defer snapshot.Close()
+	return snapshot.OwnValue(path)
+}
+
+// write stores a value. A TTL of zero means none.
+func (r *Registry) write(ctx context.Context, v value, ttl time.Duration) error {
+	if err := r.state.note(v.path, v.Name); err != nil {
+		return err
+	}
+	op := crdtstore.Op{Path: v.path, Value: []byte(v.text), Mode: crdtstore.NoMode, Registration: true}
+	if ttl > 0 {
+		op.Expires = r.o.Store.AgentTime().Add(ttl)
+	}
+	_, err := r.o.Store.Write(ctx, []crdtstore.Op{op})
+	return err
+}
+
+// remove deletes the value at a path, unless somebody else has written there since.
+func (r *Registry) remove(ctx context.Context, path string) error {
+	if r.o.Store.Policy() == nil {
+		return crdtstore.ErrNoPolicy
+	}
+	stored, _, err := r.stored(path)
+	if err == nil && stored != nil {
+		_, err = r.o.Store.Write(ctx, []crdtstore.Op{{Path: path, Delete: true, Registration: true}})
+	}
+	if err == nil {
+		delete(r.state.Written, path)
+	}
+	return err
+}

@@ -1,0 +1,108 @@
+package registration
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/atomicfile"
+	"syncagent/sync/spec"
+)
+
+// entry is a registration without its probe, which may hold a secret.
+type entry struct {
+	Name    string        `json:"name"`
+	Path    string        `json:"path"`
+	Text    string        `json:"text"`
+	Network string        `json:"network,omitempty"`
+	TTL     time.Duration `json:"ttl,omitempty"`
+}
+
+// Messages returns entries as Registry.Declare takes them.
+func Messages(entries []spec.Registration) (all []*apiv1.RegistrationEntry) {
+	for _, e := range entries {
+		all = append(all, &apiv1.RegistrationEntry{
+			Name: e.Title(), Path: e.Path, Text: e.Text, Network: e.Network, TtlMs: time.Duration(e.TTL).Milliseconds(),
+		})
+	}
+	return all
+}
+
+func entriesOf(messages []*apiv1.RegistrationEntry) (all []entry) {
+	for _, m := range messages {
+		all = append(all, entry{m.GetName(), m.GetPath(), m.GetText(), m.GetNetwork(), time.Duration(m.GetTtlMs()) * time.Millisecond})
+	}
+	return all
+}
+
+func (e entry) check() error {
+	full := spec.Registration{Name: e.Name, Path: e.Path, Text: e.Text, Network: e.Network, TTL: spec.Duration(e.TTL)}
+	if faults := spec.Check(&full, spec.Context{}); len(faults) > 0 {
+		return fmt.Errorf("registration %s: %s: %s", e.Name, faults[0].Key, faults[0].Message)
+	}
+	return nil
+}
+
+// continues reports whether two entries are versions of one, so that a pause outlasts an edit.
+func (e entry) continues(other entry) bool { return e.Name == other.Name || e.Path == other.Path }
+
+// state is what a Registry knows after a restart. A renewal does not change it.
+type state struct {
+	OfGroups []entry           `json:"of_groups,omitempty"` // as the follower has last declared them
+	Paused   []entry           `json:"paused,omitempty"`
+	Written  map[string]string `json:"written,omitempty"` // the name of the entry, by each path that may have a value; noted before the write
+
+	file  string
+	saved []byte
+}
+
+// openState returns an empty state with an error.
+func openState(file string) (*state, error) {
+	s := &state{Written: map[string]string{}, file: file, saved: []byte("{}")}
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	}
+	read := state{Written: map[string]string{}, file: file, saved: text}
+	if err == nil {
+		err = json.Unmarshal(text, &read)
+	}
+	if err != nil || read.Written == nil {
+		return s, err
+	}
+	return &read, nil
+}
+
+// save writes the state if it has changed.
+func (s *state) save() error {
+	text, err := json.Marshal(s)
+	if err != nil || bytes.Equal(text, s.saved) {
+		return err
+	}
+	if err := atomicfile.Write(s.file, text, 0o600); err != nil {
+		return err
+	}
+	s.saved = text
+	return nil
+}
+
+func (s *state) isPaused(e entry) bool { return slices.ContainsFunc(s.Paused, e.continues) }
+
+// note records on the disk that an entry is about to write a path.
+func (s *state) note(path, name string) error {
+	if s.Written[path] == name {
+		return nil
+	}
+	s.Written[path] = name
+	err := s.save()
+	if err != nil {
+		delete(s.Written, path) // so the next write tries again
+	}
+	return err
+}

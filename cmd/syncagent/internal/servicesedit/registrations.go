@@ -1,0 +1,119 @@
+package servicesedit
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/record"
+	"syncagent/sync/spec"
+)
+
+// registrationChanges returns what a file changes in the registrations that the hosts of a group run.
+func registrationChanges(running runningFiles, file *services.File, group string) (all []services.RegistrationChange) {
+	for _, s := range running.of(group) {
+		before, _ := s.File() // after an error the hosts run none of them
+		for _, c := range services.CompareRegistrations(before.RegistrationsOf(group), file.RegistrationsOf(group)) {
+			listed := func(other services.RegistrationChange) bool {
+				return other.Service == c.Service && slices.Equal(other.Diff, c.Diff)
+			}
+			if !slices.ContainsFunc(all, listed) { // hosts that run different files have changes in common
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+// compareRoles returns the changes of services and registrations that lead from one role to another.
+func compareRoles(before, after *role) []services.Change {
+	all := services.Compare(before.services, after.services)
+	for _, c := range services.CompareRegistrations(before.registrations, after.registrations) {
+		all = append(all, c.Change)
+	}
+	return all
+}
+
+// roleOf returns the entries of a group as they are written.
+func roleOf(file *services.File, group string) *role {
+	return &role{file.Of(group), file.RegistrationsOf(group)}
+}
+
+// showRegistrations is showPlan for registrations.
+func (c *comparison) showRegistrations(env *cli.Env) (changes bool) {
+	for _, group := range c.groups {
+		for _, change := range registrationChanges(c.running, &c.file, group) {
+			changes = true
+			switch change.Verb {
+			case "change":
+				env.Note("%s: change %s (%s)", group, change.Service, strings.Join(change.Settings, ", "))
+			case "remove":
+				env.Warn("%s: remove %s, so its hosts delete their values", group, change.Service)
+			default:
+				env.Note("%s: add %s", group, change.Service)
+			}
+		}
+	}
+	return changes
+}
+
+// addRegistrations is add for all registrations of a group.
+func (p *Plan) addRegistrations(group string) {
+	for _, change := range registrationChanges(p.compared.running, &p.compared.file, group) {
+		c := Change{Group: group, Verb: change.Verb, Service: change.Service}
+		for _, d := range change.Diff {
+			c.Settings = append(c.Settings, Setting{d.Key, d.Old, d.New})
+		}
+		p.Changes = append(p.Changes, c)
+	}
+}
+
+// beforeAddress returns the part of a path that a rule can name.
+func beforeAddress(pattern string) string {
+	if before, _, found := strings.Cut(pattern, spec.Address); found {
+		return path.Dir(before + "x")
+	}
+	return pattern
+}
+
+// refuseOldHosts fails if a file has registrations, and a host that gets it cannot read them. Release 0.9.0 refuses the whole file then,
+// whichever group has them, and so gets no later change of its other services. A host that does not answer may run that release, unless
+// the hosts have accepted registrations before.
+func (c *comparison) refuseOldHosts(ctx context.Context, env *cli.Env) error {
+	if len(c.file.RegistrationsOf(c.groups...)) == 0 {
+		return nil
+	}
+	answer, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
+	if err != nil {
+		return err
+	}
+	reached := map[string]*apiv1.Host{}
+	for _, h := range answer.GetHosts() {
+		reached[h.GetPeerId()] = h
+	}
+	accepted, _ := c.running.accepted().File() // after an error the hosts run none of them
+	isFirst := len(accepted.RegistrationsOf(accepted.Groups()...)) == 0
+	var unfit []string
+	for _, h := range services.HostsOf(c.policy) {
+		host := reached[h.Key.String()]
+		report := host.GetReport()
+		follows := slices.ContainsFunc(report.GetMirrorPrefixes(), func(prefix string) bool { return record.Covers(prefix, api.ServicesPrefix) })
+		switch {
+		case host.GetStopped() || !slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(c.groups, g) }):
+		case report == nil && isFirst:
+			unfit = append(unfit, h.Alias+": it does not answer, so its release is not known")
+		case follows && report.GetRevision() == 0:
+			unfit = append(unfit, h.Alias+": it runs "+host.GetVersion())
+		}
+	}
+	if len(unfit) == 0 {
+		return nil
+	}
+	return api.Errorf(api.CodePrecondition, "%s", cli.Listed("the file has registrations, for which hosts of 0.9.0 refuse all of it", unfit)).
+		WithHint("upgrade and start these hosts, or retire them; until then, an upgraded host can have `registrations` in its syncagent.yaml")
+}

@@ -1,0 +1,75 @@
+package spec
+
+import (
+	"cmp"
+	"net/netip"
+	"path"
+	"strings"
+	"time"
+
+	"syncagent/internal/record"
+	"syncagent/internal/selfpath"
+)
+
+// Address stands for the IP address of each host in a registration.
+const Address = "{address}"
+
+// Limits of a registration.
+const (
+	MinTTL              = 3 * time.Second
+	MaxTTL              = 7 * 24 * time.Hour
+	MaxRegistrationText = 16 << 10 // bytes
+	MaxRegistrations    = 100      // in a configuration, and from the groups of a host
+)
+
+// Registration is one value that a host keeps about itself. With a TTL it is a heartbeat, and without one a fact.
+type Registration struct {
+	// for logs, status and `syncagent registrations pause`; default: the path
+	Name string `yaml:"name" example:"web"`
+	// where the value is stored; it must have {self}, the name of this host, or {address}
+	Path string `yaml:"path" required:"true" example:"'/backends/web/{self}'"`
+	// the value; {self} and {address} are filled in
+	Text string `yaml:"text" required:"true" example:"'{address}:80'"`
+	// {address} is the address that this host has in this network; default: the address of the default route, IPv4 first
+	Network string `yaml:"network" example:"10.0.0.0/8"`
+	// the value expires after this time, and is renewed after a third of it; default: it stays, and is written only when it changes
+	TTL Duration `yaml:"ttl" example:"1m"`
+	// health check that must pass before each renewal; {address} is filled in. A plain string is run by the shell
+	Probe []string `yaml:"probe" is:"command" needs:"ttl" why:"after which the value of a failing host would go" example:"[curl, -fsS, 'http://{address}/']"`
+	// time limit for the probe; default: a third of ttl, at most 30s
+	Timeout Duration `yaml:"timeout" needs:"probe" why:"to run" example:"5s"`
+}
+
+// Title is the registration's name, or its path.
+func (r *Registration) Title() string { return cmp.Or(r.Name, r.Path) }
+
+// Interval returns the time between two renewals. One failed probe does not let the value expire.
+func (r *Registration) Interval() time.Duration { return time.Duration(r.TTL) / 3 }
+
+// check looks at what no tag says.
+func (r *Registration) check(k *checker) {
+	differs := selfpath.In(r.Path) || strings.Contains(r.Path, Address)
+	switch err := cmp.Or(record.CheckPath(r.Path), CheckPrefix(r.Path)); {
+	case r.Path == "":
+	case err != nil:
+		k.note(Refuses, "path", err)
+	case !differs:
+		k.refuse("path", "all hosts would write the same value: want a path such as %s", path.Join(r.Path, selfpath.Word))
+	}
+	if len(r.Text) > MaxRegistrationText {
+		k.refuse("text", "%d bytes, the limit is %d", len(r.Text), MaxRegistrationText)
+	}
+	if _, err := netip.ParsePrefix(r.Network); r.Network != "" && err != nil {
+		k.refuse("network", "want a network such as 10.0.0.0/8, not %q", r.Network)
+	}
+	ttl := time.Duration(r.TTL)
+	if ttl != 0 && (ttl < MinTTL || ttl > MaxTTL) {
+		k.refuse("ttl", "want %s to %s, not %s", Duration(MinTTL), Duration(MaxTTL), r.TTL)
+	}
+	if ttl > 0 && (r.Timeout < 0 || time.Duration(r.Timeout) > ttl/2) {
+		k.refuse("timeout", "want at most half of ttl, or the value could expire while a probe is passing")
+	}
+	if selfpath.In(r.Probe...) {
+		k.refuse("probe", "only %s is filled in here, not %s", Address, selfpath.Word)
+	}
+}
