@@ -83,18 +83,22 @@ func TestTemplateNeedsFewRequests(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct{ text, each string }{
-		"listed values":     {`{{getv (printf "/web/%s/addr" .)}}`, "/web/%03d/addr"},
-		"nested lists":      {`{{$h := .}}{{range ls (printf "/web/%s" $h)}}{{getv (printf "/web/%s/%s" $h .)}}{{end}}`, "/web/%03d/addr"},
-		"absent keys":       {`{{getv (printf "/web/%s/port" .) .}}{{if exists (printf "/web/%s" .)}}!{{end}}`, "%03d"},
-		"empty lists":       {`{{.}}{{range ls (printf "/web/%s/tags" .)}}!{{end}}`, "%03d"},
-		"another prefix":    {`{{getv (printf "/weight/%s" .)}}`, "/weight/%03d"},
-		"absent, elsewhere": {`{{getv (printf "/none/%s" .) .}}`, "%03d"},
-		"larger values":     {`{{.}}{{if eq . "007"}}{{range ls "/certs"}}{{if ne 4000 (len (getv (printf "/certs/%s" .)))}}!{{end}}{{end}}{{end}}`, "%03d"},
+		"listed values":      {`{{getv (printf "/web/%s/addr" .)}}`, "/web/%03d/addr"},
+		"nested lists":       {`{{$h := .}}{{range ls (printf "/web/%s" $h)}}{{getv (printf "/web/%s/%s" $h .)}}{{end}}`, "/web/%03d/addr"},
+		"absent keys":        {`{{getv (printf "/web/%s/port" .) .}}{{if exists (printf "/web/%s" .)}}!{{end}}`, "%03d"},
+		"empty lists":        {`{{.}}{{range ls (printf "/web/%s/tags" .)}}!{{end}}`, "%03d"},
+		"another prefix":     {`{{getv (printf "/weight/%s" .)}}`, "/weight/%03d"},
+		"absent, elsewhere":  {`{{getv (printf "/none/%s" .) .}}`, "%03d"},
+		"absent, at the top": {`{{getv (printf "/%s" .) .}}`, "%03d"},
+		"larger values":      {`{{.}}{{if eq . "007"}}{{range ls "/certs"}}{{if ne 4000 (len (getv (printf "/certs/%s" .)))}}!{{end}}{{end}}{{end}}`, "%03d"},
 	} {
 		before := a.requests()
 		got, err := a.render(`{{range lsdir "/web"}}` + c.text + `{{end}}`)
-		requests := a.requests() - before
-		if err != nil || string(got.Text) != strings.Join(numbered(c.each, count), "") || requests > 15 {
+		requests, most := a.requests()-before, 15
+		if name == "absent, at the top" { // it takes more reads to have /web listed again
+			most = 40
+		}
+		if err != nil || string(got.Text) != strings.Join(numbered(c.each, count), "") || requests > most {
 			t.Errorf("%s: %.60q after %d requests: %v", name, got.Text, requests, err)
 		}
 	}
@@ -119,7 +123,7 @@ func TestTemplateIsDeniedAKeyBelowItsList(t *testing.T) {
 	if err != nil || string(got.Text) != "180" {
 		t.Errorf("%q, %v", got.Text, err)
 	}
-	for _, read := range []string{`getv "/web/closed/addr" ""`, `exists "/web/none"`, `ls "/web/closed" | len`} {
+	for _, read := range []string{`getv "/web/closed/addr" ""`, `exists "/web/none"`, `lsdir "/" | len}}{{exists "/none"`, `ls "/web/closed" | len`} {
 		if _, err := a.render(`{{lsdir "/web" | len}}{{` + read + `}}`); !errors.Is(err, mirror.ErrDenied) {
 			t.Errorf("%s: %v, want a denial", read, err)
 		}

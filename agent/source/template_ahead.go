@@ -1,6 +1,7 @@
 package source
 
 import (
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
@@ -78,6 +79,16 @@ func (r *agentReader) areaOf(path string) (found *area) {
 func (r *agentReader) keep(a *area) {
 	slices.SortFunc(a.values, func(a, b template.Value) int { return byPath(a, b.Path) })
 	r.areas[a.prefix] = a
+	if len(a.values) <= firstAhead*pathsPerAsk {
+		return
+	}
+	for prefix := range record.Prefixes(a.prefix) { // a list of a prefix above would read all this again, so that takes more reads
+		if prefix != a.prefix {
+			d := r.demands[prefix]
+			d.tried = max(d.tried, firstAhead)
+			r.demands[prefix] = d
+		}
+	}
 }
 
 // mayRead reports whether the agent is known to allow reads at and below a path. Only then does a list that lacks the path prove that it is
@@ -86,19 +97,25 @@ func (r *agentReader) mayRead(path string) bool {
 	if r.store.Client == nil { // inside the agent no read is denied
 		return true
 	}
+	var unknown []string
 	var ask []*apiv1.KnownRequest_Version
 	for prefix := range record.Prefixes(path) {
 		allowed, known := r.readable[prefix]
 		if allowed { // a right covers all paths below its prefix
 			return true
 		}
-		if !known && prefix != "/" {
-			ask = append(ask, &apiv1.KnownRequest_Version{Path: prefix, Version: record.Version{}.String()})
+		if known {
+			continue
 		}
+		unknown = append(unknown, prefix)
+		if prefix == "/" { // the agent answers only for paths, and only a right to "/" covers a name that no rule has
+			prefix += rand.Text()
+		}
+		ask = append(ask, &apiv1.KnownRequest_Version{Path: prefix, Version: record.Version{}.String()})
 	}
 	answers, _ := r.store.Client.Known(r.ctx, ask) // without them, each read goes to the agent and reports the error
 	for i, a := range answers[:min(len(answers), len(ask))] {
-		r.readable[ask[i].GetPath()] = !a.GetWithdrawn() && !a.GetDeniedByPolicy()
+		r.readable[unknown[i]] = !a.GetWithdrawn() && !a.GetDeniedByPolicy()
 	}
 	return r.readable[path]
 }
@@ -119,8 +136,8 @@ func (r *agentReader) readAhead(path string) bool {
 			break
 		}
 		segment, _, _ := strings.Cut(record.Relative(prefix, path), "/")
-		d, known := r.demands[prefix]
-		if !known {
+		d := r.demands[prefix]
+		if d.asks == 0 {
 			d.first = segment
 		}
 		d.asks++
