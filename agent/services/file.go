@@ -124,14 +124,25 @@ type Change struct {
 	Settings []string `json:"settings,omitempty"` // that change, named as their flags
 }
 
+// Comparer compares the services of many hosts. Those without {self} share their entries, so it compares each pair of entries once.
+type Comparer map[[2]spec.Entry][]string
+
+func (c Comparer) differences(d, old *Definition) []string {
+	pair := [2]spec.Entry{d.Entry, old.Entry}
+	if _, known := c[pair]; !known {
+		c[pair] = d.Differences(old)
+	}
+	return c[pair]
+}
+
 // Compare returns the changes that lead from one list of services to another.
-func Compare(before, after []Definition) (changes []Change) {
+func (c Comparer) Compare(before, after []Definition) (changes []Change) {
 	for _, d := range after {
 		switch old := findBy(before, d.sameUnit); {
 		case old == nil:
 			changes = append(changes, Change{Verb: "add", Service: d.String()})
-		case !old.equal(&d):
-			changes = append(changes, Change{Verb: "change", Service: d.String(), Settings: d.Differences(old)})
+		case old.Service != d.Service || len(c.differences(&d, old)) > 0:
+			changes = append(changes, Change{Verb: "change", Service: d.String(), Settings: c.differences(&d, old)})
 		}
 	}
 	for _, d := range before {

@@ -31,3 +31,24 @@ func TestHostsShareARoleOnlyIfTheyGetTheSameServices(t *testing.T) {
 		t.Errorf("%q, want %s", got, want)
 	}
 }
+
+func TestComparerTellsHostsApart(t *testing.T) {
+	parse := func(dir string) File {
+		f, err := Parse("test", []byte(`"@web": {mirrors: [{name: site, prefix: /site, dir: /srv/site}, {name: own, prefix: /own, dir: "`+dir+`"}]}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	before, after, comparer := parse("/srv/web1"), parse("/srv/{self}"), Comparer{}
+	for host, want := range map[string]int{"web1": 0, "web2": 1, "web3": 1} {
+		old, _ := before.For(host, []string{"@web"})
+		next, _ := after.For(host, []string{"@web"})
+		if got := comparer.Compare(old, next); len(next) != 2 || len(got) != want {
+			t.Errorf("%s: %v, want %d changes", host, got, want)
+		}
+	}
+	if len(comparer) != 4 {
+		t.Errorf("%d comparisons, want one for the shared service and one for each host", len(comparer))
+	}
+}

@@ -239,11 +239,11 @@ type hostChange struct {
 func showChanges(env *cli.Env, running runningFiles, after *services.File) {
 	var changes []hostChange
 	old, next := signedRoles{}, rolesOf(after)
-	compared := map[[2]*role][]services.Change{}
+	comparer, compared := services.Comparer{}, map[[2]*role][]services.Change{}
 	for _, h := range running.hosts {
 		pair := [2]*role{old.of(running.on(h), h), next.of(h)}
 		if _, known := compared[pair]; !known {
-			compared[pair] = compareRoles(pair[0], pair[1])
+			compared[pair] = compareRoles(comparer, pair[0], pair[1])
 		}
 		for _, c := range compared[pair] {
 			changes = append(changes, hostChange{h.Alias, c})

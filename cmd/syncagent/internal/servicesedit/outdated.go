@@ -100,8 +100,8 @@ func undoneBy(next *services.File, earlier, present *services.Signed) (undone []
 	groups := slices.Concat(now.Groups(), next.Groups())
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
-		lacked := compareRoles(roleOf(next, group), roleOf(&now, group))
-		for _, c := range compareRoles(roleOf(&seen, group), roleOf(&now, group)) {
+		lacked := compareRoles(services.Comparer{}, roleOf(next, group), roleOf(&now, group))
+		for _, c := range compareRoles(services.Comparer{}, roleOf(&seen, group), roleOf(&now, group)) {
 			i := slices.IndexFunc(lacked, func(l services.Change) bool { return l.Service == c.Service })
 			if i < 0 {
 				continue

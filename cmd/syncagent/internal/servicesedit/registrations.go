@@ -31,8 +31,8 @@ func registrationChanges(running runningFiles, file *services.File, group string
 }
 
 // compareRoles returns the changes of services and registrations that lead from one role to another.
-func compareRoles(before, after *role) []services.Change {
-	all := services.Compare(before.services, after.services)
+func compareRoles(comparer services.Comparer, before, after *role) []services.Change {
+	all := comparer.Compare(before.services, after.services)
 	for _, c := range services.CompareRegistrations(before.registrations, after.registrations) {
 		all = append(all, c.Change)
 	}
