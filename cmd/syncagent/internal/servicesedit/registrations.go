@@ -10,7 +10,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/record"
 	"syncagent/sync/spec"
 )
 
@@ -92,23 +91,17 @@ func (c *comparison) refuseOldHosts(ctx context.Context, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	reached := map[string]*apiv1.Host{}
-	for _, h := range answer.GetHosts() {
-		reached[h.GetPeerId()] = h
-	}
 	accepted, _ := c.running.accepted().File() // after an error the hosts run none of them
 	isFirst := len(accepted.RegistrationsOf(accepted.Groups()...)) == 0
-	var unfit []string
+	getsFile := map[string]bool{}
 	for _, h := range services.HostsOf(c.policy) {
-		host := reached[h.Key.String()]
-		report := host.GetReport()
-		follows := slices.ContainsFunc(report.GetMirrorPrefixes(), func(prefix string) bool { return record.Covers(prefix, api.ServicesPrefix) })
-		switch {
-		case host.GetStopped() || !slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(c.groups, g) }):
-		case report == nil && isFirst:
-			unfit = append(unfit, h.Alias+": it does not answer, so its release is not known")
-		case follows && report.GetRevision() == 0:
-			unfit = append(unfit, h.Alias+": it runs "+host.GetVersion())
+		inGroup := slices.ContainsFunc(h.Groups, func(group string) bool { return slices.Contains(c.groups, group) })
+		getsFile[h.Key.String()] = inGroup && !c.running.apart[h.Key.String()]
+	}
+	var unfit []string
+	for _, h := range answer.GetHosts() {
+		if why := whyUnfit(h, isFirst); why != "" && getsFile[h.GetPeerId()] {
+			unfit = append(unfit, h.GetName()+": "+why)
 		}
 	}
 	if len(unfit) == 0 {
@@ -116,4 +109,15 @@ func (c *comparison) refuseOldHosts(ctx context.Context, env *cli.Env) error {
 	}
 	return api.Errorf(api.CodePrecondition, "%s", cli.Listed("the file has registrations, for which hosts of 0.9.0 refuse all of it", unfit)).
 		WithHint("upgrade and start these hosts, or retire them; until then, an upgraded host can have `registrations` in its syncagent.yaml")
+}
+
+// whyUnfit says why a host may be unable to read registrations; empty: it can, or it has ended.
+func whyUnfit(h *apiv1.Host, isFirst bool) string {
+	switch report := h.GetReport(); {
+	case report != nil && report.GetRevision() == 0:
+		return "it runs " + h.GetVersion()
+	case report == nil && isFirst && !h.GetStopped():
+		return "it does not answer, so its release is not known"
+	}
+	return ""
 }
