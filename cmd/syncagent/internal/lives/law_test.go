@@ -330,7 +330,7 @@ func (tr *trial) report() {
 func TestEveryCommandAndCallHasARow(t *testing.T) {
 	t.Parallel()
 	all := slices.Collect(maps.Keys(calls))
-	groups := []string{"acl", "cert", "config", "help", "rollout"} // they only print help
+	groups := []string{"acl", "cert", "config", "help", "registrations", "rollout"} // they only print help
 	for left := (cli.Program{AddCommands: commands.Add}).Root().Commands(); len(left) > 0; left = left[1:] {
 		left = append(left, left[0].Commands()...) // with the hidden ones
 		if name := strings.TrimPrefix(left[0].CommandPath(), "syncagent "); !slices.Contains(groups, name) {
