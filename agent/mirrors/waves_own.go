@@ -80,6 +80,13 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 	switch {
 	case !all.ofWrites:
 		return g.askPaths(ctx, host, change, follower)
+	case all.Kind == wave.NotParticipating && all.Grounds == 0: // it has no part of its own, but may mirror that of this host, as a standby does
+		shared, err := g.askPaths(ctx, host, change, nil)
+		if err != nil || shared.Kind != wave.NotParticipating || shared.Grounds != 0 {
+			return shared, err
+		}
+		all.Queued = all.Queued || shared.Queued
+		return all, nil
 	case len(rest) == 0:
 		return all, nil
 	}

@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,29 @@ func TestG14_OwnFilesOfOneWriteGoInWaves(t *testing.T) {
 			c.depot.run("put", "/app/"+h.name+"/conf", "alone")
 			c.awaitLoaded("alone", h)
 			c.wantRestarts(h.name)
+		}
+	})
+}
+
+// Each member has its own files, and those of the others as their standby.
+func TestG14_OwnFileThatOthersMirrorTooGoesInWaves(t *testing.T) {
+	withCluster(t, lockForm{waves: true, rollback: true, unlocked: true}, func(c *cluster) {
+		for _, h := range c.members {
+			var entries []string
+			for _, of := range c.members {
+				entries = append(entries, fmt.Sprintf(`prefix: /app/%s, dir: %s/of-%[1]s, waves: [1, all], rollback: true, `+
+					`on_change: 'cd $SYNCAGENT_DIR; ! grep -q fails conf || { echo restart %[3]s >>../../log; false; }'`, of.name, h.dir, h.name))
+			}
+			c.configure(h, "mirrors", entries...)
+		}
+		time.Sleep(time.Minute)
+		for _, h := range c.members {
+			c.forget()
+			c.depot.run("put", "/app/"+h.name+"/conf", "fails")
+			time.Sleep(3 * time.Minute)
+			if len(slices.Compact(c.restarts())) != 1 {
+				c.fail("the bad file of " + h.name + " has not stopped at the first host")
+			}
 		}
 	})
 }
