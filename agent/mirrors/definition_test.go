@@ -16,6 +16,9 @@ func TestG14_DefinitionMasksOnlyTheOwnName(t *testing.T) {
 		d.learn([]string{"", host})
 		return d.definition(nil)
 	}
+	if d := of("web1", "reload --password weak"); uint32(d>>32) != d.Masked() {
+		t.Errorf("%x tells more than one checksum about a command without the name of its host", d)
+	}
 	key := []byte("key")
 	for _, c := range []struct {
 		name string

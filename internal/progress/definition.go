@@ -13,7 +13,7 @@ import (
 // chance: the host nginx has the same definition as web1 if both run `nginx -s reload`.
 //
 // A command may hold a secret, and other hosts get the definition. So each checksum has only 24 bits, too few to confirm a guess among
-// many. Two definitions that are equal by accident count as one role.
+// many, and both are the same unless the name occurs. Two definitions that are equal by accident count as one role.
 type Definition uint64
 
 const (
@@ -23,13 +23,13 @@ const (
 
 // DefinitionOf returns the definition of some texts, given the same texts with the host's name masked.
 func DefinitionOf(literal, masked []string) Definition {
-	return checksum(nil, "literal", literal)<<32 | checksum(nil, "masked", masked)
+	return checksum(nil, literal...)<<32 | checksum(nil, masked...)
 }
 
 // checksum is never zero.
-func checksum(key []byte, half string, texts []string) Definition {
+func checksum(key []byte, texts ...string) Definition {
 	sum := hmac.New(sha256.New, key)
-	fmt.Fprintf(sum, "%s %q", half, texts)
+	fmt.Fprintf(sum, "%q", texts)
 	return 1<<24 | Definition(binary.BigEndian.Uint32(sum.Sum(nil))>>8)
 }
 
@@ -54,7 +54,7 @@ func (d Definition) Blinded(key []byte) Definition {
 	if !d.Known() {
 		return 0
 	}
-	return checksum(key, fmt.Sprint(d&literalHalf), nil)<<32 | checksum(key, fmt.Sprint(d&maskedHalf), nil)
+	return checksum(key, fmt.Sprint(d&literalHalf))<<32 | checksum(key, fmt.Sprint(d&maskedHalf))
 }
 
 // Census counts how many hosts have each definition.
