@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/hostlock"
 	"syncagent/agent/kv"
+	"syncagent/agent/rollout"
 	"syncagent/agent/staging"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
@@ -73,8 +74,8 @@ func (s *Set) serveLock(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockA
 	return s.waves.locks.Serve(ctx, r, purpose)
 }
 
-// writesBehind returns the writes that have led to a change, also those whose versions it skips. Unknown says that there is a removal
-// without a delete in the store, as that of a rollout.
+// writesBehind returns the writes that have led to a change, also those whose versions it skips. A removal without a delete in the store
+// belongs to the write that has expired, or to a rollout. Unknown says that the store cannot tell.
 func writesBehind(store staging.Store, change []mirror.Planned) (writes []record.ID, unknown bool) {
 	snap, err := store.Snapshot()
 	if err != nil {
@@ -93,9 +94,18 @@ func writesBehind(store staging.Store, change []mirror.Planned) (writes []record
 				found[item.Version.Write], explained = true, true
 			}
 		}
-		unknown = unknown || !explained
+		if explained {
+			continue
+		}
+		found[p.Had.Write] = true
+		for prefix := range record.Prefixes(p.Path) {
+			plan, err := snap.Get(rollout.PlanPath(prefix), false) // one write has put the plan and the new values
+			if err == nil {
+				found[plan.Version.Write] = true
+			}
+		}
 	}
-	return slices.Collect(maps.Keys(found)), unknown
+	return slices.Collect(maps.Keys(found)), false
 }
 
 // addLockNote adds a note to the status of a mirror if it keeps other hosts from its lock, or if another host blocks that lock.

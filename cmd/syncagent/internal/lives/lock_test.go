@@ -209,6 +209,18 @@ func TestG17_NoCommandOfAnotherMirrorStartsDuringAProbe(t *testing.T) {
 		}) > 0 {
 			c.fail("a command for another write has run during the probe")
 		}
+		c.depot.run("put", "/app/more/old", "old")
+		time.Sleep(time.Minute)
+		if probesAfterIt(func() {
+			rest := filepath.Join(c.dir, "rest")
+			must(c.t, os.MkdirAll(rest, 0o755))
+			must(c.t, os.Chmod(c.newFile("rest/a", "second"), 0o644))
+			c.depot.run("put", "/app/a/conf", "beside a rollout")
+			c.await("a restarts", func() bool { return c.loaded(c.a) == "beside a rollout" })
+			c.depot.run("rollout", "start", "/app/more", "--from", rest, "--delete", "--hold", "1s")
+		}) > 0 {
+			c.fail("a command for the removal by a rollout has run during the probe")
+		}
 		for _, op := range []string{`"op":"put","value":"third"`, `"op":"delete"`} {
 			batch := fmt.Sprintf(`{"op":"put","path":"/app/a/conf","value":"for %d"}`+"\n"+`{%s,"path":"/app/more/a"}`, len(op), op)
 			if probesAfterIt(func() { c.depot.run("batch", c.newFile("batch", batch)) }) < wellFor {
