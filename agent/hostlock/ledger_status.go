@@ -68,6 +68,16 @@ func (b *ledger) Others(prefix string) []record.PublicKey {
 	return nil
 }
 
+// OthersOfAny returns Others of all locks of this host. A host may occur several times.
+func (b *ledger) OthersOfAny() (hosts []record.PublicKey) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, l := range b.byPrefix {
+		hosts = append(hosts, l.others...)
+	}
+	return hosts
+}
+
 // denials returns the locks that this host needs but for which the policy gives it no rights: the message of an alarm, by prefix.
 func (b *ledger) denials() map[string]string {
 	b.mu.Lock()

@@ -193,13 +193,13 @@ func (g *waveGate) checkedApart() map[wave.ID]bool {
 	return hosts
 }
 
-// lockMates returns the other hosts of the mirror's restart lock; none if it has no lock.
+// lockMates returns the other hosts of the mirror's restart lock; none if it has no lock. The follower of the services file has all locks.
 func (g *waveGate) lockMates() []record.PublicKey {
-	prefix := g.lockState().prefix
-	if prefix == "" {
-		return nil
+	lock := g.lockState()
+	if lock.anyLock {
+		return g.locks.OthersOfAny()
 	}
-	return g.locks.Others(prefix)
+	return g.locks.Others(lock.prefix)
 }
 
 // isCheckOf reports whether a blocker is the failed check of one of some hosts.

@@ -124,6 +124,11 @@ func (f *fileState) amend(s mirror.Status) {
 	if s.Omitted != "" && f.Verdict.Result == progress.ResultPassed {
 		f.Verdict.Result, f.Verdict.Why = progress.ResultUnjudged, s.Omitted
 	}
+	for _, v := range []*progress.Verdict{&f.Verdict, &f.Next} {
+		if s.OnlyChecked && v.Result == progress.ResultRefused && v.Failure == progress.FailureCommand {
+			v.Failure = progress.FailureCheck
+		}
+	}
 }
 
 // notFollowing returns the state of any file of a mirror that does not run.

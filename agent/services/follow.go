@@ -164,6 +164,7 @@ func amend(s *mirror.Status, output *lastOutput) {
 		s.LastError = r.Refusal
 	}
 	output.amend(s, r.Refusal)
+	s.OnlyChecked = r.Refusal != "" && r.Checked
 	if s.Cause == alarmcode.CauseRefused || s.Cause == alarmcode.CauseStopped {
 		s.Cause = alarmcode.CauseServices
 	}

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
+	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
 	"syncagent/sync/template"
 )
@@ -34,6 +35,26 @@ func (e *waitError) Error() string { return e.Why }
 func isWait(err error) bool {
 	_, waits := errors.AsType[*waitError](err)
 	return waits
+}
+
+// checkError is the failure of a trial that has started no command, because the check of a service with a lock has failed. That may be
+// due to a member that is down and needs the file, so it does not stop the other hosts of the lock.
+type checkError struct{ error }
+
+func (e checkError) Unwrap() error { return e.error }
+
+// failedOnlyLockedCheck reports whether the failure of a trial is a checkError. The trial must not have ended.
+func (t *trial) failedOnlyLockedCheck(err error) bool {
+	failed, _ := errors.AsType[culpritError](err)
+	if failed.culprit.Lock() == "" {
+		return false
+	}
+	mayHaveLoaded := func(destination string) bool {
+		loaded, err := stateOf(destination).HasLoaded()
+		return loaded || err != nil
+	}
+	tried, _ := readTrial(stateOf(failed.culprit.To)) // after an error it has no verdict
+	return tried.Verdict.Failure == progress.FailureCheck && !slices.ContainsFunc(t.Destinations, mayHaveLoaded)
 }
 
 // locksBetween returns the locks for a trial that leads from one list of services to another. They are sorted, so hosts that need several

@@ -87,6 +87,7 @@ func (h *host) isNew() bool {
 func (h *host) refuse(err error) error {
 	if err != nil && !isWait(err) {
 		h.Refusal = brief(err)
+		_, h.Checked = errors.AsType[checkError](err)
 		_ = writeState(outputFile, sharedOf(err)) // without it, the output stays on this host
 	}
 	return err

@@ -82,6 +82,7 @@ type refusal struct {
 type report struct {
 	NotRun  string `json:"not_run,omitempty"` // why the units do not follow the file in force in full
 	Refusal string `json:"refusal,omitempty"` // why the last file was refused
+	Checked bool   `json:"checked,omitempty"` // Refusal is a checkError
 
 	Waits *waitError `json:"waits,omitempty"` // why the last trial has not begun; nil: it has
 }

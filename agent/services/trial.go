@@ -112,6 +112,9 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		err = accept()
 	}
 	if err != nil {
+		if t.failedOnlyLockedCheck(err) {
+			err = checkError{err}
+		}
 		notUndone := h.endTrial(ctx)
 		return errors.Join(h.Setback.withLeftDirs(err), notUndone)
 	}

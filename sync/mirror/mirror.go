@@ -141,6 +141,8 @@ type Status struct {
 
 	// SharedOutput is the part of LastOutput that hosts may see if they may read SharedScope. Only a caller can know and set that.
 	SharedOutput, SharedScope string
+	// OnlyChecked says that the command has refused the last change by a check of its own, and has loaded nothing. A caller sets that, too.
+	OnlyChecked bool
 }
 
 // Problem is one path that cannot be mirrored, and why.

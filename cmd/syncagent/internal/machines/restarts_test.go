@@ -125,3 +125,32 @@ func TestG17_ServicesFileTakesTheLock(t *testing.T) {
 		return ""
 	})
 }
+
+// The check of a member fails while the other one is down, which only a new file repairs.
+func TestG17_FailedCheckOfATrialKeepsNoMemberFromItsRepair(t *testing.T) {
+	testkit.Slow(t)
+	c := cluster{newFleet(t)}
+	file := func(edit string) string {
+		name := c.file(edit, "")
+		text, err := os.ReadFile(name)
+		must(t, err)
+		checked := strings.Replace(string(text), "rollback:", fmt.Sprintf("check: 'test ! -e %s/lacks-peer-$HOST', rollback:", c.top), 1)
+		must(t, os.WriteFile(name, []byte(checked), 0o600))
+		return name
+	}
+	c.do("services", "apply", file("first"), "--wait", "all")
+	c.do("services", "apply", file("second"), "--wait", "all")
+	canary, down := "a", "b"
+	if all := c.restarts(); strings.Index(all, "down b second") < strings.Index(all, "down a second") {
+		canary, down = down, canary
+	}
+	must(t, os.WriteFile(c.top+"/lacks-peer-"+canary, nil, 0o600))
+	c.do("services", "apply", file("repair"))
+	c.awaitRestart("up " + down + " repair")
+	if all := c.restarts(); strings.Contains(all, canary+" repair") {
+		t.Errorf("%s has restarted although its check fails:\n%s", canary, all)
+	}
+	must(t, os.Remove(c.top+"/lacks-peer-"+canary))
+	c.do("services", "apply", file("repair"), "--wait", "all")
+	c.awaitRestart("up " + canary + " repair")
+}
