@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 type largeNetwork struct {
 	every   int  // so many places in the order lie between two of them
 	earlier bool // the second and the sixth run a release without followers
+	differ  bool // no two have the same command
 }
 
 var largeNetworks = map[string]largeNetwork{"the first ones run": {every: 1}, "few run": {every: 9}, "two releases": {every: 1, earlier: true}}
@@ -39,7 +41,13 @@ func (n largeNetwork) run(t *testing.T, kind hostKind, test func(*world)) {
 			}
 		}
 		w.hosts[1].noFollowers, w.hosts[4].noFollowers = n.earlier, n.earlier
-		for _, h := range w.hosts {
+		for i, h := range w.hosts {
+			if n.differ {
+				h.adjust = append(h.adjust, func(settings map[string]any) {
+					command, _ := settings["on_change"].([]string)
+					settings["on_change"] = append(command, fmt.Sprint("10.0.0.", i))
+				})
+			}
 			w.boot(h)
 		}
 		time.Sleep(simSettle)
@@ -85,7 +93,7 @@ func (h *simHost) answer(set *Set, asker *simHost, question []byte) []byte {
 func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	largeNetwork{every: 1}.run(t, hostKind{rollback: true}, func(w *world) {
+	test := func(w *world, lastAsker int) {
 		w.settle(map[string]string{"site": "better"})
 		w.wantCurrent(w.hosts...)
 		w.largeChangeOf("good")
@@ -95,10 +103,16 @@ func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
 		first.mu.Lock()
 		defer first.mu.Unlock()
 		for i, h := range w.hosts {
-			if asked := slices.Contains(first.askedBy, h); asked != (i == 1) {
+			if asked := slices.Contains(first.askedBy, h); asked != (i >= 1 && i <= lastAsker) {
 				w.t.Errorf("host %d has asked the first one: %t", i+1, asked)
 			}
 		}
+	}
+	t.Run("one role", func(t *testing.T) {
+		largeNetwork{every: 1}.run(t, hostKind{rollback: true}, func(w *world) { test(w, 1) })
+	})
+	t.Run("like no other", func(t *testing.T) { // the second host has no roll when it asks, so it gets no pass
+		largeNetwork{every: 1, differ: true}.run(t, hostKind{rollback: true}, func(w *world) { test(w, 2) })
 	})
 }
 

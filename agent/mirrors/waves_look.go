@@ -131,7 +131,7 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 func (g *waveGate) askOthers(ctx context.Context, now time.Time, change string, awaited, skips []mirror.Planned) (v wave.Verdict, passed []mirror.Planned) {
 	g.turn.Members(g.roster.readers)
 	g.turn.SetPaces(g.paces())
-	g.turn.SetDefinition(progress.Definition(g.pageQuestion(nil).GetDefinition()))
+	g.turn.SetDefinition(g.definition())
 	g.seeAskers(now)     // a host that has just asked this one was alive, and may have the change
 	g.setPasses(awaited) // a host that has signed that it runs the change need not be asked
 	g.seeRelayed(now)
@@ -140,6 +140,9 @@ func (g *waveGate) askOthers(ctx context.Context, now time.Time, change string, 
 	ask := func(ids []wave.ID) map[wave.ID]wave.Answer { // the turn chooses the hosts, and may call this several times
 		answers := map[wave.ID]wave.Answer{}
 		replies := g.askAll(ctx, ids, g.roster.hosts, awaited)
+		for _, id := range ids {
+			g.turn.TakeRoll(replies[id].News)
+		}
 		g.addPasses(replies, g.roster.hosts, awaited)
 		for id, r := range replies {
 			answers[id] = withoutCheckRefusal(id, r.Answer, apart)

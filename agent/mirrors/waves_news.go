@@ -30,6 +30,7 @@ type news struct {
 	at      time.Time
 	verdict wave.Verdict
 	roll    []uint64
+	differ  bool // see wave.Turn.AllDiffer
 	passes  []*apiv1.WavePass
 
 	followers *followers // see waves_calls.go
@@ -61,7 +62,7 @@ func (g *waveGate) follower(change []mirror.Planned) *apiv1.WaveFollower {
 func (g *waveGate) newsOf(v wave.Verdict, change []mirror.Planned) news {
 	n := news{topic: g.follower(change).GetTopic(), change: change, at: time.Now(), verdict: v, passes: g.asked.passes.list()}
 	if roll := g.turn.Roll(); len(roll) <= maxRoll {
-		n.roll = roll
+		n.roll, n.differ = roll, g.turn.AllDiffer()
 	}
 	return n
 }
@@ -102,7 +103,7 @@ func newsFor(follower *apiv1.WaveFollower, mirrors []state, mayRead func(path st
 func (n *news) message(follower *apiv1.WaveFollower) *apiv1.WaveNews {
 	m := &apiv1.WaveNews{}
 	if !follower.GetHasRoll() {
-		m.Roll = n.roll
+		m.Roll, m.AllDiffer = n.roll, n.differ
 	}
 	if len(n.passes) > int(follower.GetPasses()) {
 		m.Passes = n.passes
@@ -124,7 +125,7 @@ func newsFrom(m *apiv1.WaveNews, asked []mirror.Planned) *wave.News {
 	}
 	n := &wave.News{}
 	if len(m.GetRoll()) <= maxRoll {
-		n.Roll = m.GetRoll()
+		n.Roll, n.AllDiffer = m.GetRoll(), m.GetAllDiffer()
 	}
 	said := m.GetVerdict()
 	if said == nil {

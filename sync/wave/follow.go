@@ -18,7 +18,8 @@ import (
 // (pass.go), so that walk usually asks nobody in the last step.
 //
 // A follower does not see the hosts that take the change, and would not miss one that dies of it. So the first host, which asks all,
-// lists those that take part. This roll is not signed: it changes whom a host asks and waits for, but adds nothing to the hosts that have passed.
+// lists those that take part. This roll is not signed: it changes whom a host asks and waits for, and says whether they are all like no
+// other (roles.go). It adds nothing to the hosts that have passed.
 
 const maxGuides = 4 // hosts that one look tries before it asks the first ones
 
@@ -28,12 +29,15 @@ type News struct {
 	Verdict *Verdict
 	// Roll is Turn.Roll there. It may be left out for a host that has one.
 	Roll []uint64
+	// AllDiffer is Turn.AllDiffer there. It comes with the roll.
+	AllDiffer bool
 }
 
 // following is what a Turn knows from guides about the change that waits.
 type following struct {
 	guide   *host    // that answered last; nil: none yet
 	roll    []uint64 // see Turn.Roll
+	differ  bool     // see Turn.AllDiffer
 	step    int      // the furthest one that passes have opened, from 0
 	allowed int      // so many hosts of the roll may have had their turn
 	seeks   bool     // see SeeksGuide
@@ -48,6 +52,15 @@ func (t *Turn) Follows() bool { return progress.IsPartialMesh(t.members) }
 // Roll returns the hosts that took part when the first one took the change, by the first eight bytes of their IDs, in ascending order.
 // It is empty if that is not known yet. Nobody may change it.
 func (t *Turn) Roll() []uint64 { return t.roll }
+
+// TakeRoll takes the roll from some news, which may be nil, unless the turn has one. Look does that by itself, but ask needs
+// IsLikeNoOther to verify the passes of the same news.
+func (t *Turn) TakeRoll(n *News) {
+	if n != nil && len(t.roll) == 0 {
+		t.roll = slices.Sorted(slices.Values(n.Roll))
+		t.differ = n.AllDiffer
+	}
+}
 
 // SeeksGuide reports, during a call of ask, whether the host is asked as a guide. If it sends News, it must then call this host when they
 // are outdated within AskHeld, and Look is due at that call.

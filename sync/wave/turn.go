@@ -201,6 +201,7 @@ func (t *Turn) judge(now time.Time, ask func([]ID) map[ID]Answer) Verdict {
 	}
 	if v.Take && v.Step == 1 && t.Follows() && len(t.roll) == 0 {
 		t.roll = t.callRoll(now)
+		t.differ = t.rollDiffers()
 	}
 	t.noteTurns(now)
 	return v

@@ -111,6 +111,7 @@ func (t *Turn) collect(now time.Time, ask func([]ID) map[ID]Answer, window []*ho
 
 // put asks hosts, and takes in their answers.
 func (t *Turn) put(now time.Time, ask func([]ID) map[ID]Answer, ids []ID) map[ID]Answer {
+	hadRoll := len(t.roll) > 0
 	answers := ask(ids)
 	for _, id := range ids {
 		if a, ok := answers[id]; ok {
@@ -122,8 +123,8 @@ func (t *Turn) put(now time.Time, ask func([]ID) map[ID]Answer, ids []ID) map[ID
 		if a.Obstacle.Host != id { // else a guide could put itself among the hosts whose success counts
 			t.addBlocker(now, a.Obstacle)
 		}
-		if a.News != nil && len(t.roll) == 0 {
-			t.roll = slices.Sorted(slices.Values(a.News.Roll))
+		if a.News != nil && !hadRoll {
+			t.TakeRoll(a.News)
 			t.noteTurns(now)
 		}
 	}

@@ -10364,7 +10364,9 @@ type WaveNews struct {
 	// The hosts that took part when the first one took the change, by the first eight bytes of their places in the order; at most 8,192.
 	Roll []uint64 `protobuf:"fixed64,2,rep,packed,name=roll,proto3" json:"roll,omitempty"`
 	// With at most 1,024 signatures in all.
-	Passes        []*WavePass `protobuf:"bytes,3,rep,name=passes,proto3" json:"passes,omitempty"`
+	Passes []*WavePass `protobuf:"bytes,3,rep,name=passes,proto3" json:"passes,omitempty"`
+	// With the roll: no two of its hosts have the same definition.
+	AllDiffer     bool `protobuf:"varint,4,opt,name=all_differ,json=allDiffer,proto3" json:"all_differ,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10418,6 +10420,13 @@ func (x *WaveNews) GetPasses() []*WavePass {
 		return x.Passes
 	}
 	return nil
+}
+
+func (x *WaveNews) GetAllDiffer() bool {
+	if x != nil {
+		return x.AllDiffer
+	}
+	return false
 }
 
 // WaveVerdict says why a host waits.
@@ -15514,11 +15523,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
 	"\x06passes\x18\x03 \x01(\rR\x06passes\x12\x19\n" +
 	"\bhas_roll\x18\x04 \x01(\bR\ahasRoll\x12\x18\n" +
-	"\afollows\x18\x05 \x01(\bR\afollows\"\x83\x01\n" +
+	"\afollows\x18\x05 \x01(\bR\afollows\"\xa2\x01\n" +
 	"\bWaveNews\x123\n" +
 	"\averdict\x18\x01 \x01(\v2\x19.syncagent.v1.WaveVerdictR\averdict\x12\x12\n" +
 	"\x04roll\x18\x02 \x03(\x06R\x04roll\x12.\n" +
-	"\x06passes\x18\x03 \x03(\v2\x16.syncagent.v1.WavePassR\x06passes\"\xbf\x01\n" +
+	"\x06passes\x18\x03 \x03(\v2\x16.syncagent.v1.WavePassR\x06passes\x12\x1d\n" +
+	"\n" +
+	"all_differ\x18\x04 \x01(\bR\tallDiffer\"\xbf\x01\n" +
 	"\vWaveVerdict\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\fR\x03who\x12\x10\n" +
