@@ -64,6 +64,10 @@ type Result struct {
 // two seconds later SIGKILL. Processes that the command leaves in the background live on, and their output is discarded. On
 // Linux the command itself, but not its children, is killed when this process is. Env is added to Command.Env.
 func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
+	standIn, simulated := ctx.Value(standInKey{}).(StandIn)
+	if simulated {
+		return c.runStandIn(ctx, standIn, env)
+	}
 	start := time.Now()
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -111,17 +115,22 @@ func (c Command) Run(ctx context.Context, stdin []byte, env ...string) Result {
 		// A supervisor sends that signal to all processes of a service. Then the command was interrupted, and has not failed.
 		pause.For(ctx, stopLag)
 	}
-	switch {
-	case state != nil && state.Success() && !stopped:
-		// err may be exec.ErrWaitDelay: a background child holds the input open.
-	case ctx.Err() != nil:
-		r.Err = fmt.Errorf("run command: %w", ctx.Err())
-	case stopped:
-		r.Err = fmt.Errorf("run command: %w after %s", ErrTimedOut, c.Timeout)
-	default:
-		r.Err = fmt.Errorf("run command: %w", err)
+	succeeded := state != nil && state.Success() && !stopped // err may be exec.ErrWaitDelay: a background child holds the input open
+	if !succeeded {
+		r.Err = c.failure(ctx, stopped, err)
 	}
 	return r
+}
+
+// failure returns the error of a run that has not succeeded. Stopped says that the timeout or the end of ctx has cut it short.
+func (c Command) failure(ctx context.Context, stopped bool, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("run command: %w", ctx.Err())
+	case stopped:
+		return fmt.Errorf("run command: %w after %s", ErrTimedOut, c.Timeout)
+	}
+	return fmt.Errorf("run command: %w", err)
 }
 
 // endedBySIGTERM reports whether that signal has killed a process, or a child whose status a shell passes on.
