@@ -33,9 +33,10 @@ func simulation(kind string, seeds int) finder {
 	return finder{"crdtstore", "TestSimulationWithAFault", []string{"-sim.only", kind, "-seeds", strconv.Itoa(seeds)}}
 }
 
-// generated is the generated deploys, with a seed that is known to find the bug. A change of the generator may need another one.
-func generated(seed int) finder {
-	return finder{"cmd/syncagent/internal/lives", "TestGeneratedDeploys", []string{"-seed", strconv.Itoa(seed), "-seeds", "1"}}
+// story is a test in which the judge of the generated deploys follows a history that is written out. It gets several runs, since the
+// order of hosts in waves is random.
+func story(test string) finder {
+	return finder{"cmd/syncagent/internal/lives", test, []string{"-test.count", "12", "-test.failfast"}}
 }
 
 const (
@@ -170,21 +171,32 @@ var bugs = []bug{
 	{"no-retry", by("sync/trigger", "TestFailureIsRepeatedWithWhatCameMeanwhile"), []edit{{`limitAttempts && last && !stopped`, orBug}}},
 
 	// Waves and rollouts among unequal hosts.
-	{"wave-trusts-same-text", generated(4191), []edit{{`s.Verdict.Tests = 0`, skipped}}},
+	{"wave-trusts-same-text", story("TestG14_HostWithAnOverrideOpensNoWave"), []edit{{`s.Verdict.Tests = 0`, skipped}}},
 	{"rollout-trusts-same-text", by("cmd/syncagent/internal/lives", "TestG13_CanaryWithAnOverrideProvesNothing"), []edit{
 		{`reached && mode == api.ModeTemplate`, notBug},
 	}},
-	{"write-held-after-rollout", generated(304), []edit{{`parts[i].Version = now.version`, skipped}}},
+	{"write-held-after-rollout", story("TestG14_RolloutReleasesTheRestOfTheWriteThatItRepairs"), []edit{{`parts[i].Version = now.version`, skipped}}},
 	{"stopped-text-exempt", by("agent/mirrors", "TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves"), []edit{
 		{`versionInFiles(view, p.Path) == p.Version`, orBug},
 	}},
 	{"no-canary-for-loners", by("agent/rollout", "TestG13_EverySetGetsACanaryOfItsOwnRound"), []edit{{`agent/rollout/sets.go: len(rest) > 1`, notBug}}},
-	{"repair-stays-refused", generated(30), []edit{{`rest[0].Version.HLC > part[0].Version.HLC`, notBug}}},
-	{"dropped-value-hangs", generated(102), []edit{{`if _, read := now.Get(path); read`, `SAME || BUG`}}},
-	{"service-counts-as-gone", generated(25), []edit{{`time.Since(one.gone) < startGrace`, notBug}}},
+	{"repair-stays-refused", story("TestG14_HostWithAPartOfAWriteDoesNotStopItsRepair"), []edit{{`rest[0].Version.HLC > part[0].Version.HLC`, notBug}}},
+	{"dropped-value-hangs", story("TestG13_RolloutFlipsASwitchAwayFromAValueThatItChanges"), []edit{{`if _, read := now.Get(path); read`, `SAME || BUG`}}},
+	{"service-counts-as-gone", story("TestG13_ServiceOfARestartingAgentIsNotGone"), []edit{{`time.Since(one.gone) < startGrace`, notBug}}},
+	{"repair-waits-for-stopped", story("TestG14_RepairedHostWaitsForTheOneThatItHasStopped"), []edit{
+		{`!takesNoPart && !comesLater`, `!takesNoPart && (!comesLater || BUG)`},
+	}},
+	{"parts-wait-for-each-other", story("TestG14_TwoHostsHaveEachRunAnotherPartOfAWrite"), []edit{
+		{`others = slices.DeleteFunc(others, waitsFor(asker))`, skipped},
+	}},
+	{"released-together", story("TestG14_HostsThatCouldNotUseTheirTurnAreNotReleasedTogether"), []edit{{`d.Take && g.turnWasUnused`, notBug}}},
+	{"same-text-stays-refused", story("TestG14_RepairLeavesTheStoppedTextOfATemplateTheSame"), []edit{{`madeOf != g.madeOf`, notBug}}},
+	{"refusal-outlasts-rollout", story("TestG14_RolloutGoesBackOverThePartThatARefuserHadPassed"), []edit{
+		{`slices.Contains(r.passed, p.Path)`, notBug},
+	}},
 
 	// The restart lock.
-	{"lock-without-check", generated(106), []edit{
+	{"lock-without-check", story("TestG17_ReloadAfterARolloutWentBackFollowsACheck"), []edit{
 		{`r := lc.commands.checkLive(ctx, paths)`, `if BUG { c.passed(grant); return c.isClear() }; SAME`},
 	}},
 	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},

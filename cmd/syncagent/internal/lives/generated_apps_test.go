@@ -10,15 +10,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // layout is a way to get values into the files of an application. A mirror has a prefix, and a template has the other fields.
-// In paths and texts, {role} and {self} stand for the names of the role and the host.
+// In paths and texts, {role} and {self} stand for the names of the role and the host, and {place} for the host's number.
 type layout struct {
 	name        string
 	prefix      string
 	onlyService bool
-	onlyAgent   bool
 
 	text   string   // of a template file
 	stored string   // the path of a stored template
@@ -49,7 +49,7 @@ var layouts = []*layout{
 	},
 	{
 		name:  "template that differs by host",
-		text:  `{{/* {self} */}}{{key "/cfg/app/{role}/conf"}}`,
+		text:  `{{/* rack {place} */}}{{key "/cfg/app/{role}/conf"}}`,
 		reads: []string{rolePrefix + "/conf"},
 	},
 	{
@@ -64,7 +64,7 @@ var layouts = []*layout{
 		},
 	},
 	{
-		name: "template with an override of a shared value", onlyAgent: true, // the seeds of the rare meetings rely on that
+		name:  "template with an override of a shared value",
 		text:  `{{$v := key "/cfg/app/{role}/conf"}}{{range ls "/pins/{role}"}}{{if eq .Key "pin"}}{{$v = .Value}}{{end}}{{end}}{{$v}}`,
 		reads: []string{pinPath, rolePrefix + "/conf"},
 		shows: firstPresent,
@@ -98,21 +98,33 @@ type program struct {
 	name, role string
 	waves      string // empty: none
 
+	hold, checkTakes, restartTakes time.Duration
+
 	service, check, onChange, probe, rollback, swap, shareOutput, lock bool
+
+	namesHost     bool // its commands have the name of their host
+	sharesProcess bool // it is one application with the other programs of its role that say so
 }
 
 func drawProgram(l luck, role string, number int, waves string, lock bool) *program {
 	p := &program{layout: oneOf(l, layouts...), name: fmt.Sprint("app", number), role: role}
-	p.service = (l.percent(35) || p.onlyService) && !p.onlyAgent
+	if l.percent(30) { // the most common ones, which roles also share
+		p.layout = oneOf(l, layouts[:3]...)
+	}
+	p.hold = oneOf(l, 3*time.Second, 3*time.Second, 5*time.Second)
+	p.checkTakes = oneOf(l, 0, 0, 300*time.Millisecond, 1500*time.Millisecond)
+	p.restartTakes = oneOf(l, 0, 0, 400*time.Millisecond, 2*time.Second)
+	p.namesHost = l.percent(30)
+	p.service = l.percent(15) || p.onlyService
 	p.onChange = l.percent(92)
 	p.lock = lock && p.onChange
-	p.check = l.percent(35) || (p.lock && l.percent(80))
-	p.probe = p.onChange && l.percent(35)
+	p.check = l.percent(35) || (p.lock && l.percent(55))
+	p.probe = p.onChange && (l.percent(35) || (p.lock && l.percent(30)))
 	p.rollback = p.onChange && l.percent(70)
 	p.swap = !p.isTemplate() && !p.onlyService && l.percent(25)
-	if l.percent(85) {
+	if l.percent(85) && (!p.lock || l.percent(70)) {
 		p.waves = waves
-		p.shareOutput = l.percent(40)
+		p.shareOutput = l.percent(55)
 	}
 	return p
 }
@@ -122,17 +134,40 @@ func (p *program) features() []string {
 	has := map[string]bool{
 		"service": p.service, "check": p.check, "on_change": p.onChange, "probe": p.probe, "rollback": p.rollback, "swap": p.swap,
 		"share_output": p.shareOutput, "restart_lock": p.lock, "waves " + p.waves: p.waves != "",
+		"commands that name their host": p.namesHost, "two mirrors of one application": p.sharesProcess,
+		fmt.Sprint("hold ", p.hold): true, fmt.Sprint("check of ", p.checkTakes): p.check, fmt.Sprint("restart of ", p.restartTakes): p.onChange,
 	}
 	return append([]string{p.layout.name}, those(slices.Sorted(maps.Keys(has)), func(name string) bool { return has[name] })...)
 }
 
 // notices reports whether a command of the program fails with a word.
 func (p *program) notices(w *word) bool {
-	if w.victim != everybody && w.victim != p.role {
+	switch {
+	case !w.harms(p.role), w.flaw == fromAfar:
 		return false
+	case w.flaw == typo:
+		return p.check || p.onChange
+	case w.flaw == crash:
+		return p.onChange
 	}
-	return (w.flaw == typo && p.check) || (w.flaw != sickness && p.onChange) || p.probe
+	return p.probe
 }
+
+func (p *program) hasCommands() bool { return p.check || p.onChange }
+
+// lastCommand returns the one with which the test of a change ends.
+func (p *program) lastCommand() string {
+	switch {
+	case p.probe:
+		return probeCommand
+	case p.onChange:
+		return restartCommand
+	}
+	return checkCommand
+}
+
+// hasOwnFiles reports whether each host has other values.
+func (p *program) hasOwnFiles() bool { return p.prefix == selfPrefix }
 
 // app is a program on one host.
 type app struct {
@@ -144,7 +179,7 @@ type app struct {
 func (a *app) String() string { return a.node.name + "/" + a.name }
 
 func (a *app) expand(text string) string {
-	return strings.NewReplacer("{role}", a.role, "{self}", a.node.name).Replace(text)
+	return strings.NewReplacer("{role}", a.role, "{self}", a.node.name, "{place}", fmt.Sprint(a.node.place)).Replace(text)
 }
 
 // sources returns the prefixes from which the app gets values.
@@ -206,18 +241,20 @@ func (t fileTree) words() []string {
 	return slices.Sorted(strings.FieldsSeq(strings.Join(slices.Collect(maps.Values(t)), " ")))
 }
 
-// files returns what the application finds in its directory. Like most, it follows links and skips hidden names.
-func (a *app) files() fileTree {
+func (a *app) files() fileTree { return filesIn(a.dir) }
+
+// filesIn returns what an application finds in a directory. Like most, it follows links and skips hidden names.
+func filesIn(dir string) fileTree {
 	tree := fileTree{}
 	var read func(below string)
 	read = func(below string) {
-		entries, _ := os.ReadDir(filepath.Join(a.dir, below)) // a missing directory has no files
+		entries, _ := os.ReadDir(filepath.Join(dir, below)) // a missing directory has no files
 		for _, e := range entries {
 			name := below + e.Name()
 			if strings.HasPrefix(e.Name(), ".") {
 				continue
 			}
-			text, err := os.ReadFile(filepath.Join(a.dir, name))
+			text, err := os.ReadFile(filepath.Join(dir, name))
 			if err == nil {
 				tree[name] = strings.Join(strings.Fields(string(text)), " ")
 				continue
@@ -230,57 +267,23 @@ func (a *app) files() fileTree {
 	return tree
 }
 
-// appScript has the commands of all applications. It starts no process, which keeps a seed cheap.
-//
-// Commands take no virtual time, so the probe fails for the first second after a restart. Under a lock, the check is that of
-// docs/restart-lock.md: it also fails while another member is dead, unless its own is. A command that fails prints its files.
-const appScript = `
-read now <clock
-look() {
-	text=
-	for file in "$1"/* "$1"/*/* "$1"/*/*/*; do
-		if [ -f "$file" ]; then read -r line <"$file"; text="$text $line"; fi
-	done
-}
-has() { case $text in *_$1_$role*|*_$1_all*) true ;; *) false ;; esac; }
-dead() { [ -e "dead-$host" ]; }
-peer_is_dead() { set -- dead-$role*; [ -e "$1" ] && ! dead; }
-report() {
-	echo "$now $host/$app $1 $2$text" >>record
-	[ $2 = passed ] || { echo "cannot use$text"; exit 1; }
-}
-check() {
-	look "$1"
-	if has typo || { [ $lock = true ] && peer_is_dead; }; then report check failed; else report check passed; fi
-}
-restart() {
-	look "$1"
-	echo "$now $text" >"loaded-$host-$app"
-	if dead || has typo || has crash; then report restart failed; else report restart passed; fi
-}
-probe() {
-	read -r since text <"loaded-$host-$app"
-	text=" $text"
-	if dead || has typo || has crash || has sick; then report probe failed; fi
-	if [ $now -lt $((since + 1000)) ]; then report probe early; else report probe passed; fi
-}
-`
+// commandTimeout is longer than any command takes.
+const commandTimeout = 10 * time.Minute
 
 // settings returns those that mirrors and templates share, by their names in the configuration.
-func (a *app) settings(scriptDir string) map[string]string {
-	command := func(call string) string {
-		return fmt.Sprintf("cd %s; role=%s host=%s app=%s lock=%t; . ./app.sh; %s", scriptDir, a.role, a.node.name, a.name, a.lock, call)
-	}
+func (a *app) settings() map[string]string {
 	s := map[string]string{}
 	set := func(wanted bool, name, value string) {
 		if wanted {
 			s[name] = value
 		}
 	}
-	set(a.check, "check", command(`check "$SYNCAGENT_STAGED"`))
-	set(a.onChange, "on_change", command("restart "+a.dir))
-	set(a.probe, "probe", command("probe"))
-	set(a.probe || a.waves != "", "hold", "3s")
+	set(a.check, "check", a.commandLine(checkCommand))
+	set(a.onChange, "on_change", a.commandLine(restartCommand))
+	set(a.probe, "probe", a.commandLine(probeCommand))
+	set(a.probe || a.waves != "", "hold", a.hold.String())
+	set(a.hasCommands() && a.service, "command_timeout", commandTimeout.String())
+	set(a.hasCommands() && !a.service, "timeout", commandTimeout.String())
 	set(a.rollback, "rollback", "true")
 	set(a.swap, "swap", "directory")
 	set(a.waves != "", "waves", a.waves)
@@ -311,12 +314,12 @@ func (a *app) target() string {
 }
 
 // entry returns the app as an entry of the agent's configuration.
-func (a *app) entry(scriptDir string) string {
+func (a *app) entry() string {
 	fields := []string{fmt.Sprintf("name: %s, prefix: %q, dir: %s", a.name, a.source(), a.target())}
 	if a.isTemplate() {
 		fields[0] = fmt.Sprintf("name: %s, source: %s, destination: %s", a.name, a.source(), a.target())
 	}
-	for name, value := range a.settings(scriptDir) {
+	for name, value := range a.settings() {
 		switch {
 		case name == "waves":
 			value = "[" + value + "]"
@@ -329,13 +332,13 @@ func (a *app) entry(scriptDir string) string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// commandLine returns the app as a command of its own.
-func (a *app) commandLine(scriptDir string) []string {
+// arguments returns the app as a command of its own.
+func (a *app) arguments() []string {
 	args := []string{"mirror", a.source(), a.target()}
 	if a.isTemplate() {
 		args = []string{"render", a.source(), a.target(), "--follow"}
 	}
-	for name, value := range a.settings(scriptDir) {
+	for name, value := range a.settings() {
 		args = append(args, "--"+strings.ReplaceAll(name, "_", "-")+"="+value)
 	}
 	return append(args, "--state-dir", a.dir+".state")

@@ -1,17 +1,20 @@
 package lives
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/sync/trigger"
 )
 
 // deploy is one change of the store, and how it went.
@@ -22,12 +25,18 @@ type deploy struct {
 	steps  string // of a rollout
 	waits  bool   // the command returns when the applications have the change
 
-	before       stock // the values
+	hold     time.Duration // of a rollout
+	probe    *outsideProbe // of a rollout; nil: it has none
+	patience time.Duration // after which the operator presses Ctrl-C; 0: never
+
+	before       stock   // the values
+	fromRest     bool    // the fleet was at rest when it began
+	unwell       []*node // the hosts that were failing then, or lacked an earlier change
 	began, ended time.Duration
 	interrupted  bool              // by the exit code of one of its commands
 	cancelled    bool              // the operator has pressed Ctrl-C during its last command
 	result       result            // of its last command
-	stepped      []string          // the hosts that the commands of a rollout have listed in their steps
+	moves        []move            // that the commands of a rollout have printed
 	stored       bool              // the store has the change afterwards
 	files        map[*app]fileTree // at the moment at which that command returned
 	runs         []appRun          // until then
@@ -35,53 +44,70 @@ type deploy struct {
 
 func (d *deploy) isRollout() bool { return d.way == "rollout" }
 
-// beginsWithOne reports whether a deploy is a rollout whose first step is one host by number.
-func (d *deploy) beginsWithOne() bool { return strings.HasPrefix(d.steps, "1,") }
+// move is a step of a rollout, or a canary that it adds before one.
+type move struct {
+	step  string // as it was typed; empty for a canary
+	hosts []string
+}
+
+var moveLine = regexp.MustCompile(`(?m)^syncagent: (?:step \d+ of \d+ \((.*)\)|before step \d+): (.*)$`)
+
+func movesOf(r result) (moves []move) {
+	for _, match := range moveLine.FindAllStringSubmatch(r.stderr, -1) {
+		m := move{step: match[1]}
+		if match[2] != "no more hosts" {
+			m.hosts = strings.Split(match[2], ", ")
+		}
+		moves = append(moves, m)
+	}
+	return moves
+}
+
+// moveOf returns the index of the move that has reached a host; len(d.moves) if none has.
+func (d *deploy) moveOf(n *node) int {
+	i := slices.IndexFunc(d.moves, func(m move) bool { return slices.Contains(m.hosts, n.name) })
+	if i < 0 {
+		return len(d.moves)
+	}
+	return i
+}
+
+func (d *deploy) hasStepped(n *node) bool { return d.moveOf(n) < len(d.moves) }
+
+// beginsWithOne reports whether a deploy is a rollout whose first step is one host, by number or by name.
+func (d *deploy) beginsWithOne() bool {
+	first, _, more := strings.Cut(d.steps, ",")
+	return more && (first == "1" || (isName(first) && !strings.HasSuffix(first, "*")))
+}
+
+func isName(step string) bool { return step != "all" && step[0] >= 'a' }
+
+// delay returns by how much the words of the deploy make commands slower.
+func (d *deploy) delay() (sum time.Duration) {
+	for _, w := range d.change {
+		if w != nil {
+			sum += w.delay
+		}
+	}
+	return sum
+}
 
 // after returns the values with the change.
 func (d *deploy) after() stock { return d.before.with(d.change) }
 
-// names reports whether the last line of a rollout names a host, on which it has then not seen its change.
+// names reports whether the end of a rollout names a host, on which it has then not seen its change.
 func (d *deploy) names(n *node) bool {
 	return d.isRollout() && d.stored && strings.Contains(lastLine(d.result), n.name)
 }
 
-// leavesOut reports whether a host was in no step of a rollout that was interrupted before it could name such hosts.
-func (d *deploy) leavesOut(n *node) bool {
-	return d.cancelled && strings.Contains(lastLine(d.result), "any host outside the steps") && !slices.Contains(d.stepped, n.name)
-}
-
 // reachesBySteps reports whether a host gets a deploy by the steps of a rollout, and not as an ordinary write.
-func (d *deploy) reachesBySteps(n *node) bool {
-	return d.isRollout() && n.mayRead(d.prefix) && !d.names(n) && !d.leavesOut(n)
-}
+func (d *deploy) reachesBySteps(n *node) bool { return d.isRollout() && (d.hasStepped(n) || !d.stored) }
 
 // perform types the commands of a deploy, and has their outcome judged.
 func (h *history) perform(d *deploy) {
-	for _, w := range d.change {
-		if w != nil {
-			w.deploy = d
-		}
-	}
-	if (d.way == "import" || d.isRollout()) && slices.ContainsFunc(d.change.paths(), h.needsMode) {
-		d.way, d.steps = "batch", "" // it can name the mode of a single path
-	}
-	h.deploys = append(h.deploys, d)
-	h.seen.add("deploy", d.way)
-	args := h.arguments(d)
-	h.book.note("deploy %v", d.change)
-	d.before, d.began = h.stock, h.book.now()
-	limit := forever
-	if d.waits && h.luck.percent(12) {
-		limit = time.Duration(2+h.luck.IntN(30)) * tick
-	}
-	h.attend(d, limit, args...)
+	h.attend(d, cmp.Or(d.patience, forever), h.prepare(d)...)
 	if d.interrupted && d.isRollout() {
-		h.pass(oneOf(h.luck, time.Second, 15*time.Second), nil)
-		verb := oneOf(h.luck, "continue", "continue", "stop")
-		h.seen.add("event", "rollout "+verb)
-		d.waits = verb == "continue"
-		h.attend(d, forever, "rollout", verb, d.prefix)
+		h.resume(d)
 	}
 	h.requireTruth(d)
 	if d.stored {
@@ -89,23 +115,76 @@ func (h *history) perform(d *deploy) {
 	}
 }
 
+// prepare records that a deploy begins, and returns its command.
+func (h *history) prepare(d *deploy) (args []string) {
+	for _, w := range d.change {
+		if w != nil {
+			w.deploy = d
+			h.machinery.with(func() { h.machinery.words[w.String()] = w })
+		}
+	}
+	if (d.way == "import" || d.isRollout()) && slices.ContainsFunc(d.change.paths(), h.needsMode) {
+		d.way, d.steps, d.probe = "batch", "", nil // it can name the mode of a single path
+	}
+	h.deploys = append(h.deploys, d)
+	h.seen.add("deploy", d.way)
+	args = h.arguments(d)
+	h.book.note("deploy %v", d.change)
+	d.before, d.began, d.fromRest = h.stock, h.book.now(), h.rests
+	h.rests = false
+	runs := h.book.all()
+	d.unwell = those(h.members(), func(n *node) bool {
+		return slices.ContainsFunc(n.apps, func(a *app) bool { return a.lacks(h.stock, runs) != "" })
+	})
+	return args
+}
+
+// resume continues or stops a rollout that was interrupted. The operator may be a colleague who does not know of its probe.
+func (h *history) resume(d *deploy) {
+	h.pass(oneOf(h.luck, time.Second, 8*time.Second), nil)
+	verb := oneOf(h.luck, "continue", "continue", "stop")
+	h.seen.add("event", "rollout "+verb)
+	d.waits = verb == "continue"
+	args := []string{"rollout", verb, d.prefix}
+	if d.waits && d.probe != nil {
+		if h.luck.percent(80) {
+			h.seen.add("event", "rollout continue without its probe")
+			h.attend(d, forever, args...)
+			if !strings.Contains(d.result.stderr, "--probe") {
+				return
+			}
+		}
+		args = append(args, "--probe", "simulated probe")
+	}
+	h.attend(d, forever, args...)
+}
+
+// launch starts a command of a deploy on a host. The channel is closed when it has ended.
+func (h *history) launch(ctx context.Context, n *node, d *deploy, args []string) <-chan struct{} {
+	h.book.note("%s$ syncagent %s", n.name, strings.Join(args, " "))
+	done, apps := make(chan struct{}), h.apps()
+	if d.probe != nil {
+		ctx = trigger.WithStandIn(ctx, d.probe.run)
+	}
+	go func() {
+		defer close(done)
+		d.result = n.tryUntil(ctx, append(args, n.socket())...)
+		d.ended, d.files, d.runs = h.book.now(), filesOf(apps), h.book.all()
+		d.cancelled = ctx.Err() != nil
+		d.moves = append(d.moves, movesOf(d.result)...)
+		h.book.note("%sexit code %d", d.result.stderr, d.result.code)
+	}()
+	return done
+}
+
 // attend runs a command of a deploy while the troubles take their course, and interrupts it after a time.
 func (h *history) attend(d *deploy, limit time.Duration, args ...string) {
 	ctx, interrupt := context.WithCancel(h.t.Context())
 	defer interrupt()
-	h.book.note("%s$ syncagent %s", h.driver.name, strings.Join(args, " "))
-	done, apps := make(chan struct{}), h.apps()
-	go func() {
-		defer close(done)
-		d.result = h.driver.tryUntil(ctx, append(args, h.driver.socket())...)
-		d.ended, d.files, d.runs = h.book.now(), filesOf(apps), h.book.all()
-		d.cancelled = ctx.Err() != nil
-		h.book.note("%sexit code %d", d.result.stderr, d.result.code)
-	}()
-	h.pass(min(limit, 20*time.Minute), done)
+	done := h.launch(ctx, h.driver, d, args)
+	h.pass(min(limit, 30*time.Minute), done)
 	interrupt()
 	<-done
-	d.stepped = append(d.stepped, strings.Fields(stepsOf(d.result))...)
 	if d.result.code == cli.ExitInterrupted {
 		d.interrupted = true
 		h.seen.add("event", "a command is interrupted")
@@ -125,9 +204,10 @@ func filesOf(apps []*app) map[*app]fileTree {
 
 // arguments returns the command of a deploy.
 func (h *history) arguments(d *deploy) (args []string) {
-	timeout := "2m"
-	if slices.ContainsFunc(h.agenda, func(t *trouble) bool { return !t.kind.isMild() }) || len(h.stock.with(d.change).bad()) > 0 {
-		timeout = "30s" // it may fail, and waiting costs CPU time
+	timeout := (healthyRecovery + h.slowness()).String()
+	mayFail := slices.ContainsFunc(h.agenda, func(t *trouble) bool { return !t.kind.isMild() }) || h.isHarmful(h.stock.with(d.change))
+	if mayFail && (!h.rests || len(h.agenda) > 0) {
+		timeout = (30*time.Second + d.delay()).String() // waiting costs CPU time
 	}
 	first := d.change.paths()[0]
 	switch d.way {
@@ -144,7 +224,11 @@ func (h *history) arguments(d *deploy) (args []string) {
 	case "import":
 		args = slices.Concat([]string{"import"}, h.release(d), []string{d.prefix, "-y"})
 	case "rollout":
-		return slices.Concat([]string{"rollout", "start", d.prefix, "--steps", d.steps, "--hold", "2s", "--step-timeout", timeout, "--from"}, h.release(d))
+		args = []string{"rollout", "start", d.prefix, "--steps", d.steps, "--hold", d.hold.String(), "--step-timeout", timeout}
+		if d.probe != nil {
+			args = append(args, "--probe", "simulated probe")
+		}
+		return slices.Concat(args, []string{"--from"}, h.release(d))
 	}
 	if args[0] == "put" && h.needsMode(first) {
 		args = append(args, "--mode", "default")
@@ -172,7 +256,7 @@ func (h *history) batchFile(change stock) string {
 		must(h.t, err)
 		lines = append(lines, string(line))
 	}
-	return h.newFile("batch", strings.Join(lines, "\n"))
+	return h.newFile(fmt.Sprint("batch", len(h.deploys)), strings.Join(lines, "\n"))
 }
 
 // release returns a directory with the files of a deploy. If it removes some, the directory has all others, and --delete follows it.

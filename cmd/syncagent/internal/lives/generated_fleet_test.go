@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -22,14 +23,16 @@ import (
 	"syncagent/test/wire"
 )
 
-// estate is the fleet of a seed: the host ci, which has the admin key and no application, and the hosts of up to three roles.
+// estate is the fleet of a seed: the host ci, which has the admin key and no application, and the hosts of up to three roles. Some fleets also
+// have the host job, which may read only a few single values.
 type estate struct {
 	*fleet
-	seed  uint64
-	book  *logbook
-	seen  tally
-	nodes []*node // ci is the first
-	token string
+	seed      uint64
+	book      *logbook
+	machinery *machinery
+	seen      tally
+	nodes     []*node // ci is the first
+	token     string
 
 	features []string
 }
@@ -57,7 +60,7 @@ func (n *node) mayRead(p string) bool {
 func (n *node) lockPrefix() string { return "/locks/" + n.role }
 
 // roleSizes are the hosts of each role. Most fleets are small, since most faults need no more than a canary and two other hosts.
-var roleSizes = [][]int{{2}, {3}, {3}, {4}, {2, 1}, {3, 1}, {3, 1}, {3, 1}, {3, 1}, {2, 2}, {3, 2}, {3, 1, 1}, {2, 2, 1}, {3, 2, 1}, {4, 2, 2}}
+var roleSizes = [][]int{{2}, {2}, {2}, {3}, {3}, {3}, {3}, {4}, {4}, {5}, {2, 1}, {2, 1}, {2, 1}, {2, 1}, {3, 1}, {3, 1}, {2, 2}, {2, 2}, {1, 1, 1}, {2, 1, 1}}
 
 // condition is what the judge reads of `status`.
 type condition struct {
@@ -69,62 +72,102 @@ type mirrorState struct{ Dir, State string }
 
 func (n *node) condition() condition { return decode[condition](n.t, n.look("status"))[0] }
 
-// newEstate draws a fleet. No host runs yet.
+// newEstate returns a fleet that has only ci. No host runs yet.
 func newEstate(t *testing.T, seed uint64, seen tally) *estate {
-	l := newLuck(seed, 0)
-	sizes := oneOf(l, roleSizes...)
-	e := &estate{fleet: emptyFleet(t, 9), seed: seed, seen: seen}
-	e.book = newLogbook(t, filepath.Join(e.dir, "applications"))
+	e := &estate{fleet: emptyFleet(t, 9), seed: seed, seen: seen, book: &logbook{began: time.Now()}}
+	e.machinery = newMachinery(e.book)
 	t.Cleanup(e.shutDown)
 	e.newNode("ci", "").readable = []string{"/"}
-
-	waves := oneOf(l, "1,all", "1,all", "1,50%,all", "1,+2")
-	for i, size := range sizes {
-		e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves)
-	}
-	if len(e.nodes) > 4 && l.percent(30) {
-		oneOf(l, e.nodes[1:]...).late = true
-	}
-	e.features = append(e.features, fmt.Sprint(len(e.nodes), " hosts"), fmt.Sprint(len(sizes), " roles"))
 	return e
 }
 
-// drawRole adds the hosts of a role.
-func (e *estate) drawRole(l luck, role string, size int, waves string) {
-	lock := size > 1 && l.percent(25)
-	var programs []*program
-	for i := range oneOf(l, 1, 1, 2, 2, 3) {
-		p := drawProgram(l, role, i+1, waves, lock && (i == 0 || l.percent(50)))
-		programs = append(programs, p)
-		e.book.note("%s/%s: %s", role, p.name, strings.Join(p.features(), ", "))
+// draw adds the hosts of the seed.
+func (e *estate) draw() {
+	l := newLuck(e.seed, 0)
+	sizes := oneOf(l, roleSizes...)
+	waves := oneOf(l, "1,all", "1,all", "1,all", "1,50%,all", "1,+1")
+	if sizes[0] > 3 {
+		waves = oneOf(l, "1,all", "1,50%,all", "1,50%,all", "1,2,all", "1,+2", "1,+2", "30%,all", "1,3")
+	}
+	for i, size := range sizes {
+		e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves)
+	}
+	if len(e.nodes) > 3 && l.percent(20) {
+		oneOf(l, e.nodes[1:]...).late = true
+	}
+	e.features = append(e.features, fmt.Sprint(len(e.nodes)-1, " hosts with applications"), fmt.Sprint(len(sizes), " roles"))
+	if len(e.nodes) < 5 && l.percent(45) {
+		e.newNode("job", "").readable = []string{certPath, appsPrefix + "/web/conf", appsPrefix + "/lb/conf"}
+		e.features = append(e.features, "a reader of single values")
+	}
+}
+
+// role is some hosts with the same programs.
+type role struct {
+	name     string
+	size     int
+	programs []*program
+	reads    string // a prefix that its hosts may read, besides what they use; may be empty
+	special  []int  // the indexes of the hosts with overrides
+}
+
+func (e *estate) drawRole(l luck, name string, size int, waves string) {
+	r := role{name: name, size: size, reads: oneOf(l, "/", topPrefix, topPrefix, topPrefix, "")}
+	lock, count := size > 1 && size < 5 && l.percent(35), oneOf(l, 1, 1, 1, 2, 2, 3)
+	if lock {
+		count = oneOf(l, 1, 2, 2)
+	}
+	if size > 3 || name != "web" {
+		count = oneOf(l, 1, 1, 1, 2)
+	}
+	shared := lock && count > 1 && l.percent(40)
+	for i := range count {
+		p := drawProgram(l, name, i+1, waves, lock && (i == 0 || shared || l.percent(70)))
+		if i == 0 && name != "web" && l.percent(40) { // two roles with the same files
+			p.layout, p.service, p.swap = e.nodes[1].apps[0].layout, e.nodes[1].apps[0].service, false
+		}
+		if shared && p.lock {
+			p.sharesProcess, p.restartTakes = true, min(p.restartTakes, warmUp/2)
+		}
+		r.programs = append(r.programs, p)
+	}
+	r.special = []int{oneOf(l, 0, l.IntN(size))}
+	if l.percent(20) {
+		r.special = append(r.special, l.IntN(size))
+	}
+	e.addRole(r)
+}
+
+// addRole adds the hosts of a role.
+func (e *estate) addRole(r role) {
+	for _, p := range r.programs {
+		e.book.note("%s/%s: %s", r.name, p.name, strings.Join(p.features(), ", "))
 		e.features = append(e.features, p.features()...)
 	}
-	rights := oneOf(l, "/", topPrefix, topPrefix, topPrefix, "what it uses")
-	e.features = append(e.features, "role that reads "+rights)
-	special := oneOf(l, 0, l.IntN(size))
-	for i := range size {
-		n := e.newNode(fmt.Sprint(role, i+1), role)
-		n.special = i == special || l.percent(10)
-		for _, p := range programs {
+	e.features = append(e.features, "role that reads "+cmp.Or(r.reads, "what it uses"))
+	for i := range r.size {
+		n := e.newNode(fmt.Sprint(r.name, i+1), r.name)
+		n.special = slices.Contains(r.special, i)
+		for _, p := range r.programs {
 			a := &app{program: p, node: n, dir: filepath.Join(n.dir, p.name)}
-			n.apps = append(n.apps, a)
+			n.apps, e.machinery.processes[a] = append(n.apps, a), &process{}
 			n.readable = append(n.readable, those(a.sources(), func(prefix string) bool { return n.special || prefix != a.expand(pinPath) })...)
 			if p.prefix != "" {
 				n.readable = append(n.readable, a.expand(p.prefix))
 			}
 		}
-		if strings.HasPrefix(rights, "/") {
-			n.readable = append(those(n.readable, func(prefix string) bool { return !isBelow(prefix, rights) }), rights)
+		if r.reads != "" {
+			n.readable = append(those(n.readable, func(prefix string) bool { return !isBelow(prefix, r.reads) }), r.reads)
 		}
 		n.readable = slices.Compact(slices.Sorted(slices.Values(n.readable)))
 		e.book.note("%s may read %v", n.name, n.readable)
 	}
 }
 
-// newNode adds a host. Its key comes from the seed, because the keys decide which host is the canary.
+// newNode adds a host. Its key comes from the seed.
 func (e *estate) newNode(name, role string) *node {
 	n := &node{host: e.newHost(name), role: role}
-	n.chains = 100
+	n.chains, n.ctx = 100, e.machinery.contextOf(n)
 	n.adjust = func(o *p2p.Options) { o.Connections = 0 } // as many as on a real host
 	der, err := x509.MarshalPKCS8PrivateKey(member.KeyOf(fmt.Sprint(name, " of ", e.seed)))
 	must(e.t, err)
@@ -185,7 +228,7 @@ func (e *estate) configure(n *node) {
 			must(e.t, os.WriteFile(a.source(), []byte(a.expand(a.text)), 0o644))
 		}
 		if !a.service {
-			entries[a.isTemplate()] = append(entries[a.isTemplate()], a.entry(e.book.dir))
+			entries[a.isTemplate()] = append(entries[a.isTemplate()], a.entry())
 		}
 	}
 	text, err := os.ReadFile(n.config())
@@ -205,7 +248,9 @@ func (e *estate) policy() string {
 			fmt.Fprintf(&text, "%s / rw\n", n.name)
 			continue
 		}
-		fmt.Fprintf(&text, "%s %s read\n%[1]s %[2]s/{self} write\n", n.name, n.lockPrefix())
+		if n.role != "" {
+			fmt.Fprintf(&text, "%s %s read\n%[1]s %[2]s/{self} write\n", n.name, n.lockPrefix())
+		}
 		for _, prefix := range n.readable {
 			fmt.Fprintf(&text, "%s %s read\n", n.name, prefix)
 		}
@@ -229,7 +274,7 @@ func (n *node) stopAgent() {
 // boot starts the agent and the services of a host.
 func (e *estate) boot(n *node) {
 	n.startAgent()
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(n.ctx)
 	var services sync.WaitGroup
 	for _, a := range those(n.apps, func(a *app) bool { return a.service }) {
 		services.Go(func() { e.supervise(ctx, a) })
@@ -243,7 +288,7 @@ func (e *estate) boot(n *node) {
 // supervise runs a service, and starts it again if it ends, as systemd does.
 func (e *estate) supervise(ctx context.Context, a *app) {
 	for ctx.Err() == nil {
-		r := a.node.tryBy(ctx, transport(a.node.serviceCall), a.commandLine(e.book.dir)...)
+		r := a.node.tryBy(ctx, transport(a.node.serviceCall), a.arguments()...)
 		_, err := a.node.logFile.WriteString(r.stderr)
 		if err != nil {
 			e.t.Error(err)

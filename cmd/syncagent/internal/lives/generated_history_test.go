@@ -7,14 +7,11 @@ import (
 	"time"
 )
 
-// chapters is the length of a history. Each begins with a fleet at rest, has some deploys and troubles, and ends with their repair.
-const chapters = 2
-
 // history is the operator of an estate.
 type history struct {
 	*troubles
-	luck   luck
-	driver *node // on which the operator types in this chapter
+	luck luck
+	plot []*chapter
 
 	// Each seed leans to some events. Their combinations then occur far more often than if all seeds had the same mixture.
 	badShare, rolloutShare int // percent of the deploys
@@ -28,7 +25,11 @@ type history struct {
 	opened time.Duration // when the chapter began
 	atRest stock         // the values at that time
 
+	rewritten time.Duration // when values that were wrongly blamed were last written again
+	rests     bool          // nothing has been deployed since the fleet came to rest
+
 	lockJudged int // so many runs
+	paceJudged int // so many deploys
 }
 
 // forcing is a `mirror confirm`.
@@ -37,63 +38,76 @@ type forcing struct {
 	at  time.Duration
 }
 
-func newHistory(e *estate) *history { return &history{troubles: &troubles{estate: e}, stock: stock{}} }
+func newHistory(e *estate) *history {
+	return &history{troubles: &troubles{estate: e}, stock: stock{}, luck: newLuck(e.seed, 1)}
+}
 
-// unfold lets the whole history happen.
-func (h *history) unfold() {
-	h.luck = newLuck(h.seed, 1)
-	h.badShare, h.rolloutShare = oneOf(h.luck, 20, 60, 80), oneOf(h.luck, 15, 50, 85)
-	for range oneOf(h.luck, 1, 2, 5) {
-		h.kinds = append(h.kinds, oneOf(h.luck, troubleKinds...))
+// draw chooses what the seed leans to, and its chapters.
+func (h *history) draw() {
+	l := h.luck
+	h.badShare, h.rolloutShare = oneOf(l, 30, 60, 80), oneOf(l, 15, 40, 75)
+	for range oneOf(l, 1, 2, 5) {
+		h.kinds = append(h.kinds, oneOf(l, troubleKinds...))
 	}
+	last := oneOf(l, mixedChapter, slowChapter, slowChapter, twoAdminsChapter, twoAdminsChapter, absenceChapter, absenceChapter)
+	if slices.ContainsFunc(h.apps(), func(a *app) bool { return a.lock && a.check }) && l.percent(30) {
+		last = revivalChapter
+	}
+	h.plot = []*chapter{calmChapter, oneOf(l, mixedChapter, mixedChapter, mixedChapter, absenceChapter), last}
+	l.Shuffle(len(h.plot), func(i, j int) { h.plot[i], h.plot[j] = h.plot[j], h.plot[i] })
+	for _, c := range h.plot {
+		h.features = append(h.features, "chapter with "+c.name)
+	}
+}
+
+// begin founds the fleet, and returns when it is at rest with its first values.
+func (h *history) begin(first stock) {
 	h.found()
-	h.driver = h.nodes[0]
-	h.stock = h.firstValues()
+	h.driver, h.stock = h.nodes[0], first
+	h.book.note("first values: %v", first)
+	for _, w := range first {
+		h.machinery.with(func() { h.machinery.words[w.String()] = w })
+	}
 	h.driver.run("batch", h.batchFile(h.stock))
 	h.install(h.members()[1:]...)
 	h.requireProgress()
 	h.addOverrides()
-	for i := range chapters {
+}
+
+// unfold lets the whole history happen.
+func (h *history) unfold() {
+	h.begin(h.firstValues())
+	for i, c := range h.plot {
 		h.luck = newLuck(h.seed, 2+i) // so that a race in one chapter does not change the next
-		h.chapter()
+		h.open(oneOf(h.luck, those(h.members(), func(n *node) bool { return n.mayRead("/") })...), c.name)
+		c.tell(h)
+		h.endAll()
+		h.requireProgress()
+	}
+	switch {
+	case h.luck.percent(12):
+		h.erase()
+	case h.luck.percent(8):
+		h.open(h.driver, "the removal of all certificates")
+		h.removeCertificates()
 	}
 	h.requireSecrecyAtTheEnd()
 }
 
-func (h *history) chapter() {
-	l := h.luck
-	h.driver = oneOf(l, those(h.members(), func(n *node) bool { return n.mayRead("/") })...)
-	h.opened, h.atRest = h.book.now(), h.stock
-	h.book.note("--- the operator works on %s", h.driver.name)
-	stormy := l.percent(65)
-	var last stock
-	for i := range oneOf(l, 1, 1, 2, 2, 3) {
-		h.stir(stormy)
-		d := h.drawDeploy(h.drawChange(last))
-		h.perform(d)
-		if i == 0 {
-			h.requireWayBack(d)
+// open begins a chapter. The fleet is at rest.
+func (h *history) open(driver *node, name string) {
+	h.driver, h.opened, h.atRest = driver, h.book.now(), h.stock
+	h.book.note("--- %s; the operator works on %s", name, driver.name)
+}
+
+// slowness returns by how much the words of this chapter make commands slower.
+func (h *history) slowness() (sum time.Duration) {
+	for _, d := range h.deploys {
+		if d.began >= h.opened || d.before == nil {
+			sum += d.delay()
 		}
-		last = d.change
-		if len(h.stock.bad()) > 0 && l.percent(70) {
-			h.pass(25*time.Second, nil) // it may spread
-			h.lookAround()
-		}
-		h.pass(oneOf(l, 0, time.Second, 4*time.Second, 10*time.Second), nil)
 	}
-	if l.percent(50) {
-		h.endAll()
-	}
-	h.repair(stormy)
-	h.pass(oneOf(l, 0, 10*time.Second), nil)
-	h.endAll()
-	h.requireProgress()
-	switch {
-	case l.percent(12):
-		h.erase()
-	case l.percent(8):
-		h.removeCertificates()
-	}
+	return sum
 }
 
 // stir plans the troubles around the next deploy.
@@ -103,7 +117,7 @@ func (h *history) stir(stormy bool) {
 		return
 	}
 	for range oneOf(h.luck, 0, 1, 1, 2) {
-		h.plan(h.luck, oneOf(h.luck, 0, lead+time.Duration(h.luck.IntN(28))*tick), h.driver)
+		h.plan(h.luck, oneOf(h.luck, 0, lead+time.Duration(h.luck.IntN(28))*tick))
 	}
 	h.pass(lead, nil)
 }
@@ -143,7 +157,6 @@ func (h *history) firstValues() stock {
 			first[p] = h.newWord(p)
 		}
 	}
-	h.book.note("first values: %v", first)
 	return first
 }
 
@@ -156,15 +169,16 @@ func (h *history) addOverrides() {
 		}
 	}
 	if len(change) > 0 {
+		h.rests = false // the hosts have different parts of this write, so its pace is not judged
 		h.perform(&deploy{change: change, way: "batch"})
 		h.requireProgress()
 	}
 }
 
-// drawChange returns a change for some applications. It often overlaps the last one, which may still be on its way.
-func (h *history) drawChange(last stock) stock {
+// drawChange returns a change for one application, and often for more. It often overlaps the last one, which may still be on its way.
+// So many percent of the changes are bad.
+func (h *history) drawChange(aim *app, last stock, badShare int) stock {
 	l, change := h.luck, stock{}
-	aim := oneOf(l, h.apps()...)
 	if lease := aim.expand(rolePrefix + "/" + leaseName); aim.uses(lease) && l.percent(20) {
 		return stock{lease: h.newWord(lease)}
 	}
@@ -175,7 +189,7 @@ func (h *history) drawChange(last stock) stock {
 	case len(again) > 0 && l.percent(50):
 		main = oneOf(l, again...)
 		paths = []string{main}
-	case l.percent(75):
+	case l.percent(60):
 		pool, share := oneOf(l, h.paths(aim.node.apps...), h.paths(h.apps()...), h.paths(h.apps()...)), oneOf(l, 40, 90)
 		paths = append(paths, those(pool, func(p string) bool { return l.percent(share) && (path.Base(p) != overrideName || l.percent(20)) })...)
 	case l.percent(50):
@@ -188,20 +202,51 @@ func (h *history) drawChange(last stock) stock {
 			change[p] = nil
 		}
 	}
-	if w := change[main]; w != nil && l.percent(h.badShare) {
-		w.flaw, w.victim = oneOf(l, typo, crash, crash, sickness), oneOf(l, aim.role, everybody)
+	if w := change[main]; w != nil && l.percent(badShare) {
+		w.flaw, w.victim = oneOf(l, typo, crash, crash), oneOf(l, aim.role, everybody)
+		if l.percent(10) || (aim.probe && l.percent(50)) {
+			w.flaw = oneOf(l, sickness, lateSickness)
+		}
 	}
+	h.addBatches(change, aim, main)
 	return change
 }
 
+// addBatches often gives all hosts of a role their own version of the main value of a change, if that is below the name of a host.
+// A bad batch is only ever replaced as a whole.
+func (h *history) addBatches(change stock, aim *app, main string) {
+	for _, p := range change.paths() {
+		if old := h.stock[p]; old != nil && old.flaw != flawless {
+			for _, w := range those(old.batch, func(w *word) bool { return change[w.path] == nil }) {
+				change[w.path] = h.newWord(w.path)
+			}
+		}
+	}
+	if aim.isTemplate() || main != aim.expand(selfPrefix+"/conf") || h.luck.percent(25) {
+		return
+	}
+	var batch []*word
+	for _, a := range those(h.everyApp(), func(a *app) bool { return a.program == aim.program }) {
+		w := change[main]
+		if a != aim {
+			w = h.newWord(a.expand(selfPrefix + "/conf"))
+		}
+		w.flaw, w.victim = change[main].flaw, change[main].victim
+		batch = append(batch, w)
+	}
+	for _, w := range batch {
+		change[w.path], w.batch = w, batch
+	}
+}
+
 // drawDeploy chooses how a change is made.
-func (h *history) drawDeploy(change stock) *deploy {
+func (h *history) drawDeploy(change stock, rolloutShare int) *deploy {
 	l, paths := h.luck, change.paths()
 	d := &deploy{change: change, way: oneOf(l, "batch", "import"), prefix: path.Dir(paths[0]), waits: l.percent(65)}
 	switch {
 	case path.Base(paths[0]) == leaseName:
 		d.way, d.waits = "put --ttl", false
-	case l.percent(h.rolloutShare):
+	case l.percent(rolloutShare):
 		d.way = "rollout"
 	case d.way == "batch" && len(paths) == 1 && change[paths[0]] == nil:
 		d.way = "rm"
@@ -216,14 +261,36 @@ func (h *history) drawDeploy(change stock) *deploy {
 		d.prefix = topPrefix
 	}
 	if d.isRollout() {
-		d.waits = true
-		d.steps = oneOf(l, "1,all", "1,all", "1,2,all", "1,50%,all", "all")
-		able := those(h.apps(), func(a *app) bool { return a.node.mayRead(d.prefix) && slices.ContainsFunc(paths, a.uses) })
-		if len(able) > 0 && l.percent(10) {
-			d.steps = oneOf(l, able...).node.name + ",all"
-		}
+		h.drawSteps(d)
+	}
+	if d.waits && (l.percent(8) || (d.probe != nil && l.percent(45))) {
+		d.patience = time.Duration(2+l.IntN(30)) * tick
 	}
 	return d
+}
+
+// drawSteps chooses the options of a rollout. If it has a probe, a bad value often harms in a way that only this probe sees.
+func (h *history) drawSteps(d *deploy) {
+	l := h.luck
+	d.waits, d.hold = true, oneOf(l, 2*time.Second, 2*time.Second, 4*time.Second)
+	d.steps = oneOf(l, "1,all", "1,all", "1,all", "1,2,all", "1,50%,all", "1,50%,all", "all", "2,all", "30%,3")
+	able := those(h.apps(), func(a *app) bool {
+		return a.node.mayRead(d.prefix) && slices.ContainsFunc(d.change.paths(), func(p string) bool { return a.follows(h.stock, p) })
+	})
+	if len(able) > 0 && l.percent(20) {
+		first := oneOf(l, able...)
+		d.steps = oneOf(l, first.node.name, first.node.name, first.node.name, first.role+"*") + oneOf(l, ",all", ",all", ",2,all")
+	}
+	if l.percent(60) {
+		return
+	}
+	d.probe = &outsideProbe{deploy: d, apps: h.everyApp(), book: h.book}
+	h.seen.add("event", "a rollout has a probe")
+	if l.percent(70) {
+		for _, p := range d.change.bad() {
+			d.change[p].flaw = fromAfar
+		}
+	}
 }
 
 // repair replaces or removes the bad values.
@@ -236,25 +303,13 @@ func (h *history) repair(stormy bool) {
 				change[p] = nil
 			}
 		}
-		d := h.drawDeploy(change)
+		d := h.drawDeploy(change, h.rolloutShare)
 		if try > 0 { // a rollout was taken back
 			d = &deploy{change: change, way: "batch"}
 		}
 		h.seen.add("repair", d.way)
 		h.stir(stormy && h.luck.percent(50))
 		h.perform(d)
-	}
-}
-
-// lookAround asks a host what is going on, as an operator would while a change is stopped.
-func (h *history) lookAround() {
-	n := oneOf(h.luck, h.members()...)
-	if n.running() {
-		h.requireDiscretion(n, n.try("status", n.socket()))
-		h.requireDiscretion(n, n.try("hosts", "-l", n.socket()))
-		for _, p := range those(h.deploys[len(h.deploys)-1].change.paths(), n.mayRead) {
-			h.requireDiscretion(n, n.try("hosts", p, n.socket())) // this shows shared output
-		}
 	}
 }
 
@@ -275,6 +330,7 @@ func (h *history) removeCertificates() {
 	}
 	h.seen.add("event", "all certificates are removed")
 	for _, change := range []stock{{certPath: nil, keyPath: nil}, {certPath: h.newWord(certPath), keyPath: h.newWord(keyPath)}} {
+		h.rests = h.rests && change[certPath] != nil // a removal goes at the pace of the confirmations
 		h.perform(&deploy{change: change, way: "batch"})
 		h.requireProgress()
 	}

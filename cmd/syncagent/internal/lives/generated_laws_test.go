@@ -1,16 +1,11 @@
 package lives
 
 import (
-	"bytes"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,11 +15,10 @@ import (
 // The judge knows what an operator can know: what was typed and what happened to hosts, exit codes and outputs, the files, and the
 // logbook of the applications. It calls nothing of the product but its commands.
 
-// recovery is how long a fleet may take to come to rest: waves wait five minutes for a lost host, and a failed command up to five more.
-// Among healthy hosts, neither is needed.
+// healthyRecovery is how long a fleet may take to come to rest. A command that has failed for a while is retried up to retryLimit later.
 const (
-	recovery        = 11 * time.Minute
 	healthyRecovery = 2 * time.Minute
+	retryLimit      = 5 * time.Minute
 )
 
 // aboutMirrors matches the lines of `status` that help to understand a breach.
@@ -62,9 +56,42 @@ func (k troubleKind) is(other troubleKind) bool { return k == other }
 
 func anyTrouble(troubleKind) bool { return true }
 
-// healthy reports whether all hosts have been so during this chapter.
-func (h *history) healthy() bool {
-	return !slices.ContainsFunc(h.begun, func(t *trouble) bool { return !t.kind.isMild() && t.from >= h.opened })
+// troublesWithin returns the troubles of some kinds that were in force within a span of time.
+func (h *history) troublesWithin(from, until time.Duration, is func(troubleKind) bool) []*trouble {
+	return those(h.begun, func(t *trouble) bool { return is(t.kind) && t.from <= until && from <= t.until })
+}
+
+// isHarmful reports whether a command of some application fails with some values.
+func (h *history) isHarmful(values stock) bool {
+	return slices.ContainsFunc(h.apps(), func(a *app) bool { return a.suffersFrom(values) })
+}
+
+func (a *app) suffersFrom(values stock) bool {
+	return slices.ContainsFunc(values.bad(), func(p string) bool { return a.notices(values[p]) && a.showsWord(values, values[p]) })
+}
+
+// blamelessFailures returns the commands that have failed within a span of time for another cause than their files. It leaves out
+// the probe by which a mirror finds out, just before a change, whether its application is well.
+func (h *history) blamelessFailures(from, until time.Duration) (failures []appRun) {
+	runs := h.book.all()
+	for i, r := range runs {
+		if !r.blameless || r.ended < from || r.ended > until {
+			continue
+		}
+		next := i + 1 + slices.IndexFunc(runs[i+1:], func(later appRun) bool { return later.app == r.app && later.command != checkCommand })
+		if r.command != probeCommand || len(h.freshWords(runs, next)) == 0 {
+			failures = append(failures, r)
+		}
+	}
+	return failures
+}
+
+// wasDisturbed reports whether the probe of a change has failed within a span of time because another mirror restarted its application.
+// The law of the lock judges whether it was allowed to.
+func (h *history) wasDisturbed(from, until time.Duration) bool {
+	return slices.ContainsFunc(h.blamelessFailures(from, until), func(r appRun) bool {
+		return r.command == probeCommand && r.app.sharesProcess && !h.troubled(r.app.node, r.at, r.ended, appsDead.is)
+	})
 }
 
 // await waits until there is no objection, and returns the last one if that takes too long.
@@ -86,36 +113,49 @@ func (h *history) requireProgress() {
 			h.stock = h.stock.with(stock{p: nil})
 		}
 	}
-	h.rewriteIfBlamed()
-	limit := recovery
-	if h.healthy() {
-		limit = healthyRecovery
+	limit := healthyRecovery + h.slowness()
+	if len(h.blamelessFailures(h.opened, forever)) > 0 {
+		limit += retryLimit
 	}
 	left := h.await(limit, func() string {
 		h.confirmRemovals()
+		h.rewriteIfBlamed()
 		return h.unfinished()
 	})
 	h.requireSpread()
 	h.requireLock()
+	h.requirePace()
 	if left != "" {
 		h.breach("progress", "after %v, %s", limit, left)
 	}
+	h.rests = true
 	h.book.note("the fleet is at rest")
+}
+
+// lacks says what keeps an application from running some values, given the runs so far; empty: nothing.
+func (a *app) lacks(values stock, runs []appRun) string {
+	want, has, loaded := a.wants(values), a.files(), lastRun(runs, a, restartCommand)
+	probed := lastRun(runs, a, probeCommand)
+	switch {
+	case !maps.Equal(has, want):
+		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
+	case a.onChange && (!loaded.passed() || !slices.Equal(loaded.words, want.words())):
+		return fmt.Sprintf("%s runs %v (%s), want %v", a, loaded.words, loaded.result, want.words())
+	case probed.at >= loaded.at && probed.failed():
+		return fmt.Sprintf("%v has failed", probed)
+	}
+	return ""
 }
 
 // unfinished says why the fleet is not at rest.
 func (h *history) unfinished() string {
 	runs := h.book.all()
 	for _, a := range h.apps() {
-		want, has, loaded := a.wants(h.stock), a.files(), lastRun(runs, a, "restart")
-		if !maps.Equal(has, want) {
-			return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
-		}
-		if a.onChange && (!loaded.passed() || !slices.Equal(loaded.words, want.words())) {
-			return fmt.Sprintf("%s runs %v (%s), want %v", a, loaded.words, loaded.result, want.words())
+		if lack := a.lacks(h.stock, runs); lack != "" {
+			return lack
 		}
 	}
-	if len(runs) > 0 && h.book.now()-runs[len(runs)-1].at < 2*time.Second {
+	if slices.ContainsFunc(runs, func(r appRun) bool { return h.book.now()-r.ended < 2*time.Second }) {
 		return "commands still run"
 	}
 	for _, n := range h.members() {
@@ -141,25 +181,54 @@ func (h *history) unfinished() string {
 	return ""
 }
 
-// rewriteIfBlamed writes values again if a dead application may have made them look bad.
+// rewriteIfBlamed writes values again that an application has rolled back although they were good, because it recovered just then.
+// If it had failed with the old files too, the mirror would have to retry by itself.
 func (h *history) rewriteIfBlamed() {
-	change, runs := stock{}, h.book.all()
+	change, runs := stock{}, h.book.since(max(h.opened, h.rewritten))
 	for _, a := range h.apps() {
-		failedWhileDead := func(r appRun) bool {
-			return r.app == a.String() && r.at >= h.opened && r.result == "failed" && h.troubled(a.node, r.at-tick, r.at+tick, appsDead.is)
-		}
-		hasLoadedAll := maps.Equal(a.files(), a.wants(h.stock)) && lastRun(runs, a, "restart").passed() // else a rollback may still come
-		if !a.probe || hasLoadedAll || !slices.ContainsFunc(runs, failedWhileDead) {
+		isNew := func(p string) bool { return a.uses(p) && h.stock[p] != h.atRest[p] }
+		own := those(runs, func(r appRun) bool { return r.app == a && r.command != checkCommand })
+		if len(own) == 0 || maps.Equal(a.files(), a.wants(h.stock)) || h.book.now()-own[len(own)-1].ended < hearing {
 			continue
 		}
-		for _, p := range those(h.stock.paths(), func(p string) bool { return a.uses(p) && h.stock[p] != h.atRest[p] }) {
+		files, wanted := a.files().words(), a.wants(h.stock).words()
+		isMissing := func(text string) bool { return slices.Contains(wanted, text) && !slices.Contains(files, text) }
+		hasTried := func(r appRun) bool { return slices.Equal(r.words, wanted) || slices.ContainsFunc(r.words, isMissing) }
+		if !recoveredInRollback(own, lastIndex(own, hasTried)) {
+			continue
+		}
+		for _, p := range those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName }) {
 			change[p] = h.newWord(p)
 		}
 	}
 	if len(change) > 0 {
 		h.excuse(wronglyBlamed)
+		h.rewritten = h.book.now()
 		h.perform(&deploy{change: change, way: "batch"})
 	}
+}
+
+// recoveredInRollback reports whether one of the restarts and probes of an application has failed for another cause than its files,
+// and the old files have then passed at the first attempt.
+func recoveredInRollback(runs []appRun, i int) bool {
+	if i < 0 || i+1 == len(runs) || !runs[i].blameless {
+		return false
+	}
+	rollback := runs[i+1:]
+	next := slices.IndexFunc(rollback[1:], func(r appRun) bool { return r.command == restartCommand })
+	if next >= 0 {
+		rollback = rollback[:1+next]
+	}
+	return rollback[0].passed() && rollback[len(rollback)-1].passed()
+}
+
+func lastIndex[T any](all []T, is func(T) bool) int {
+	for i, one := range slices.Backward(all) {
+		if is(one) {
+			return i
+		}
+	}
+	return -1
 }
 
 // The law of truth: exit code 0 is true, and a good change among healthy hosts gets it.
@@ -169,11 +238,17 @@ func (h *history) requireTruth(d *deploy) {
 	shown := h.driver.tree()
 	d.stored = isShown(after, shown)
 	switch {
-	case d.stored && d.isRollout() && !d.interrupted && code != cli.ExitOK:
+	case d.stored && d.isRollout() && !d.interrupted && code != cli.ExitOK && (code != cli.ExitReplicas || !h.hasLeftOut(d)):
 		h.breach("truth", "the rollout has failed, but its change is stored")
 	case d.stored:
 	case !d.isRollout() || (d.waits && code == cli.ExitOK) || !isShown(h.stock, shown):
 		h.breach("truth", "after exit code %d the store has %v, want %v", code, shown, after)
+	}
+	if d.stored && d.probe != nil && len(d.probe.runs) > 0 && d.probe.runs[len(d.probe.runs)-1].failed() {
+		h.breach("truth", "the probe of the rollout has failed, but its change is stored")
+	}
+	if d.stored && d.isRollout() {
+		h.requireAllInSteps(d)
 	}
 	h.seen.add("exit code", fmt.Sprint(code, " of ", d.way))
 	failedAtTheEnd := d.isRollout() && strings.Contains(d.result.stderr, "has written the same paths meanwhile")
@@ -182,7 +257,21 @@ func (h *history) requireTruth(d *deploy) {
 	case code == cli.ExitOK:
 		h.requireDelivered(d, after)
 	case code == cli.ExitInterrupted, d.interrupted && d.stored: // there was nothing left to continue
-	case len(after.bad()) > 0, !h.healthy():
+		h.seen.add("no law applies", "the exit code of a command that was interrupted")
+	case h.isHarmful(after), d.probe != nil && slices.ContainsFunc(d.probe.runs, appRun.failed):
+		h.seen.add("judged", "failures of bad changes")
+	case h.isHarmful(d.before) && d.isRollout() && !d.stored && len(those(d.before.bad(), func(p string) bool { return d.change[p] == nil })) > 0:
+		h.seen.add("no law applies", "the exit code of a rollout that leaves a stopped value in the store")
+	case len(h.troublesWithin(d.began, d.ended, func(k troubleKind) bool { return k == hostOff || k == networkCut })) > 0 && h.mayWaitForAbsent(d):
+		h.excuse(absentHost)
+	case len(h.troublesWithin(d.began, d.ended, maintenance.is)) > 0:
+		h.excuse(markedHost)
+	case h.wasDisturbed(h.opened, d.ended):
+		h.excuse(sharedRestart)
+	case len(h.blamelessFailures(h.opened, d.ended)) > 0:
+		h.excuse(failingApplication)
+	case d.isRollout() && h.namesAbsentHost(d):
+		h.excuse(noCanary)
 	case !h.concernsSomebody(d) && d.isRollout():
 		h.excuse(noCanary)
 	case !h.concernsSomebody(d):
@@ -195,6 +284,78 @@ func (h *history) requireTruth(d *deploy) {
 		h.excuse(namedBeforeHolder)
 	default:
 		h.breach("truth", "a good change among healthy hosts has exit code %d: %s", code, errorLine.FindString(d.result.stderr))
+	}
+}
+
+// hasLeftOut reports whether a host that uses a rollout was in none of its steps.
+func (h *history) hasLeftOut(d *deploy) bool {
+	return slices.ContainsFunc(h.apps(), func(a *app) bool { return !d.hasStepped(a.node) && slices.ContainsFunc(d.change.paths(), a.uses) })
+}
+
+// mayWaitForAbsent reports whether a deploy may fail because a host is off or cut off. A rollout goes on without one that was off before,
+// unless a lock needs its answer.
+func (h *history) mayWaitForAbsent(d *deploy) bool {
+	needed := func(t *trouble) bool {
+		hasLock := slices.ContainsFunc(t.nodes[0].apps, func(a *app) bool { return a.lock })
+		return t.kind == networkCut || t.from >= d.began || hasLock || !d.fromRest
+	}
+	absences := h.troublesWithin(d.began, d.ended, func(k troubleKind) bool { return k == hostOff || k == networkCut })
+	return !d.isRollout() || slices.ContainsFunc(absences, needed)
+}
+
+// namesAbsentHost reports whether a rollout has failed before its first step, because the hosts that could take it were not there.
+func (h *history) namesAbsentHost(d *deploy) bool {
+	first, _, _ := strings.Cut(d.steps, ",")
+	couldBegin := func(a *app) bool {
+		isMeant := !isName(first) || strings.HasPrefix(a.node.name, strings.TrimSuffix(first, "*"))
+		wasThere := a.node.joined < d.began && !h.troubled(a.node, d.began-time.Second, d.ended, troubleKind.silences)
+		isAble := a.node.mayRead(d.prefix) && slices.ContainsFunc(d.change.paths(), func(p string) bool { return a.follows(d.before, p) })
+		return isMeant && wasThere && isAble
+	}
+	return len(d.moves) == 0 && !slices.ContainsFunc(h.apps(), couldBegin)
+}
+
+// requireFairness judges two good deploys that overlap. Each succeeds, unless the other has taken its path or its prefix.
+func (h *history) requireFairness(first, second *deploy) {
+	shown := h.driver.tree()
+	samePath := first.change.paths()[0] == second.change.paths()[0]
+	rivals := first.isRollout() && second.isRollout()
+	h.seen.add("event", fmt.Sprintf("a %s during a %s, of the same path: %t", second.way, first.way, samePath))
+	for _, d := range []*deploy{first, second} {
+		w := d.change[d.change.paths()[0]]
+		d.stored = shown[w.path] == w.value()
+		if d.stored {
+			h.stock = h.stock.with(d.change)
+		}
+	}
+	for d, other := range map[*deploy]*deploy{first: second, second: first} {
+		w, ok := d.change[d.change.paths()[0]], d.result.code == cli.ExitOK
+		replaced := samePath && other.stored
+		lacking := those(h.apps(), func(a *app) bool {
+			hasLoaded := slices.ContainsFunc(d.runs, func(r appRun) bool { return r.app == a && r.command == restartCommand && r.passed() && r.has(w) })
+			return a.onChange && a.showsWord(d.after(), w) && !hasLoaded
+		})
+		switch {
+		case !d.stored && !replaced && (ok || !d.isRollout()):
+			h.breach("truth", "after exit code %d, the store lacks %v", d.result.code, w)
+		case d.stored && samePath && d == first && !second.isRollout():
+			h.breach("truth", "%v has replaced a later write", w)
+		case ok && len(lacking) > 0 && (!replaced || d.isRollout() || strings.Contains(lastLine(d.result), "reloaded") && !strings.Contains(lastLine(d.result), "later")):
+			h.breach("truth", "exit code 0, but %s has never loaded %v: %s", lacking[0], w, lastLine(d.result))
+		case ok:
+			h.seen.add("judged", "deploys beside another")
+		case rivals && !d.stored && other.result.code == cli.ExitOK && len(d.moves) == 0:
+			h.excuse(secondRollout)
+		case replaced && !rivals:
+			h.excuse(writtenMeanwhile)
+		case h.wasDisturbed(h.opened, d.ended):
+			h.excuse(sharedRestart)
+		default:
+			h.breach("truth", "a good %s beside a good %s has exit code %d: %s", d.way, other.way, d.result.code, errorLine.FindString(d.result.stderr))
+		}
+	}
+	if !isShown(h.stock, shown) {
+		h.breach("truth", "the store has %v, want %v", shown, h.stock)
 	}
 }
 
@@ -219,7 +380,7 @@ func (h *history) repairsOnlyStoppedText(d *deploy) bool {
 func (h *history) namesAnotherThanTheFailingHolder(d *deploy) bool {
 	first, _, _ := strings.Cut(d.steps, ",")
 	return slices.ContainsFunc(h.apps(), func(a *app) bool {
-		runsBad := slices.ContainsFunc(d.before.bad(), func(p string) bool { return lastRun(d.runs, a, "restart").has(d.before[p]) })
+		runsBad := slices.ContainsFunc(d.before.bad(), func(p string) bool { return lastRun(d.runs, a, restartCommand).has(d.before[p]) })
 		return runsBad && strings.Contains(errorLine.FindString(d.result.stderr), ": "+first+" is not done: "+a.node.name+" blocks the restart lock")
 	})
 }
@@ -249,10 +410,8 @@ func (h *history) requireDelivered(d *deploy, after stock) {
 		switch {
 		case lack == "":
 			h.seen.add("judged", "applications at exit code 0")
-		case d.names(a.node) && h.mayMissSteps(a.node, d):
+		case d.names(a.node) && h.troubled(a.node, d.began-time.Second, d.ended, troubleKind.silences):
 			h.excuse(namedByRollout)
-		case d.leavesOut(a.node):
-			h.excuse(outsideTheSteps)
 		case a.node.joined >= d.began: // exit code 0 is about the hosts that were members when the command began
 			h.seen.add("no law applies", "exit code 0 on a host that joined after the command began")
 		case h.wasEdited(a, d.began, d.ended): // the files show the operator's edit, whatever the deploy has done
@@ -263,20 +422,28 @@ func (h *history) requireDelivered(d *deploy, after stock) {
 	}
 }
 
-// mayMissSteps reports whether a rollout had a reason to leave a host out: it may not read the whole prefix, or it was not there and well
-// all the time.
-func (h *history) mayMissSteps(n *node, d *deploy) bool {
-	mayFail := slices.ContainsFunc(h.deploys, func(earlier *deploy) bool {
-		return earlier != d && earlier.began >= h.opened && len(earlier.change.bad()) > 0
-	})
-	return !n.mayRead(d.prefix) || mayFail || h.troubled(n, h.opened, d.ended, anyTrouble)
+// requireAllInSteps requires that a rollout leaves a host out of its steps only if it may not read the whole prefix, or was not there and
+// well during that rollout.
+func (h *history) requireAllInSteps(d *deploy) {
+	for _, a := range those(h.apps(), func(a *app) bool { return a.node.mayRead(d.prefix) && !d.hasStepped(a.node) }) {
+		switch n := a.node; {
+		case !slices.ContainsFunc(d.change.paths(), func(p string) bool { return a.follows(d.before, p) && a.follows(h.atRest, p) }):
+		case n.joined >= d.began-time.Second, h.troubled(n, d.began-time.Second, d.ended, troubleKind.silences):
+			h.excuse(leftOut)
+		case slices.Contains(d.unwell, n), slices.ContainsFunc(h.blamelessFailures(d.began, d.ended), func(r appRun) bool { return r.app.node == n }):
+			h.excuse(leftOut)
+		default:
+			h.breach("pace", "%s was well and uses the change, but was in no step of the rollout", a)
+		}
+	}
 }
 
 // lackOf says what an application lacked of a change when its command returned; empty: nothing.
 func (h *history) lackOf(a *app, d *deploy, after stock) string {
 	// Earlier changes of this chapter may still be held, and decide whether a template shows a value.
 	surely := h.atRest.with(d.change)
-	files, loaded := d.files[a].words(), lastRun(d.runs, a, "restart")
+	ended := those(d.runs, func(r appRun) bool { return r.result != stillRuns }) // the rest of an earlier write may follow at once
+	files, loaded := d.files[a].words(), lastRun(ended, a, restartCommand)
 	for p, w := range d.change {
 		switch old := h.stock[p]; {
 		case w == nil && old != nil && old.expires == 0:
@@ -284,7 +451,7 @@ func (h *history) lackOf(a *app, d *deploy, after stock) string {
 				return fmt.Sprintf("%s still has %v", a, old)
 			}
 		case w == nil || !a.showsWord(after, w) || !a.showsWord(surely, w):
-		case a.notices(w):
+		case a.notices(w), w.flaw == fromAfar && d.probe != nil && w.harms(a.role) && d.hasStepped(a.node) && !h.troubled(a.node, d.began, d.ended, anyTrouble):
 			return fmt.Sprintf("%s fails with %v", a, w)
 		case !slices.Contains(files, w.String()):
 			return fmt.Sprintf("the files of %s lack %v", a, w)
@@ -295,7 +462,8 @@ func (h *history) lackOf(a *app, d *deploy, after stock) string {
 	return ""
 }
 
-// The law of the way back: after a failed check or a rollback, the files and directories are as before. The deploy began at rest.
+// The law of the way back: after a failed check or a rollback, the files and directories are as before, and the application has
+// loaded them. The deploy began at rest.
 func (h *history) requireWayBack(d *deploy) {
 	takenBack := d.isRollout() && !d.stored
 	if !takenBack && len(d.change.bad()) == 0 {
@@ -303,7 +471,7 @@ func (h *history) requireWayBack(d *deploy) {
 	}
 	h.pass(6*time.Second, nil)
 	for _, a := range h.apps() {
-		left := h.await(2*time.Minute, func() string {
+		left := h.await(healthyRecovery+d.delay(), func() string {
 			if !takenBack && !h.hasRefused(a, d) {
 				return ""
 			}
@@ -319,8 +487,11 @@ func (h *history) requireWayBack(d *deploy) {
 func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 	has, want, now := a.files(), a.wants(d.before), h.book.now()
 	is := func(kind func(troubleKind) bool) bool { return h.troubled(a.node, now, now, kind) }
+	loaded := lastRun(h.book.all(), a, restartCommand)
+	isLoaded := !a.onChange || slices.Equal(loaded.words, want.words())
+	blocksLock := func(k troubleKind) bool { return !k.isMild() }
 	switch {
-	case maps.Equal(has, want), len(has) == 0 && a.node.joined >= h.opened && !takenBack: // a new host had no files
+	case maps.Equal(has, want) && isLoaded, len(has) == 0 && a.node.joined >= h.opened && !takenBack: // a new host had no files
 		h.seen.add("judged", "ways back")
 	case is(hostOff.is): // it runs no mirror, and the law of progress covers its return
 		h.seen.add("no law applies", "the way back on a host that is off")
@@ -332,8 +503,12 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 		h.excuse(keepsNewFiles)
 	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, has, d.began):
 		h.excuse(oldTextRefused)
-	default:
+	case !maps.Equal(has, want):
 		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
+	case takenBack && a.lock && len(h.troublesWithin(now, now, blocksLock)) > 0:
+		h.excuse(reloadWaitsForLock)
+	default:
+		return fmt.Sprintf("%s has its old files again, but still runs %v", a, loaded.words)
 	}
 	return ""
 }
@@ -341,10 +516,10 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 // hasRefusedText reports whether a command of an application has failed with one text after it first ran with the text that it has now.
 // It looks at the runs since a time.
 func (h *history) hasRefusedText(a *app, refused, present fileTree, since time.Duration) bool {
-	runs := those(h.book.all(), func(r appRun) bool { return r.app == a.String() && r.at >= since })
+	runs := those(h.book.all(), func(r appRun) bool { return r.app == a && r.at >= since })
 	came := slices.IndexFunc(runs, func(r appRun) bool { return slices.Equal(r.words, present.words()) })
 	return came >= 0 && slices.ContainsFunc(runs[came:], func(r appRun) bool {
-		return r.result == "failed" && slices.Equal(r.words, refused.words())
+		return r.failed() && slices.Equal(r.words, refused.words())
 	})
 }
 
@@ -352,74 +527,6 @@ func (h *history) hasRefusedText(a *app, refused, present fileTree, since time.D
 func (h *history) hasRefused(a *app, d *deploy) bool {
 	w := d.change[d.change.bad()[0]]
 	return a.notices(w) && slices.ContainsFunc(h.book.all(), func(r appRun) bool {
-		return r.app == a.String() && r.result == "failed" && r.has(w) && (r.command != "restart" || a.rollback)
+		return r.app == a && r.failed() && r.has(w) && (r.command != restartCommand || a.rollback)
 	})
-}
-
-// The law of secrecy: a value appears only on hosts that may read it, also as the output of a command.
-func (h *history) requireDiscretion(n *node, r result) {
-	for _, w := range h.wordsIn([]byte(r.stdout + r.stderr)) {
-		if !n.mayRead(w.path) {
-			h.breach("secrecy", "%s may not read %s, but sees %v in %v%s", n.name, w.path, w, r, r.stdout)
-		}
-	}
-}
-
-// requireSecrecyAtTheEnd stops all hosts, so that their logs are complete, and searches their disks.
-func (h *history) requireSecrecyAtTheEnd() {
-	for _, n := range h.members() {
-		n.halt()
-	}
-	for _, n := range h.members() {
-		h.search(n, func(file string, w *word) {
-			if !n.mayRead(w.path) || file == n.logFile.Name() {
-				h.breach("secrecy", "%s has %v of %s", file, w, w.path)
-			}
-		})
-	}
-}
-
-// requireErased requires that an erasure in a fleet at rest succeeds, and leaves no old version of its path in any file.
-func (h *history) requireErased(p string, r result) {
-	if r.code != cli.ExitOK {
-		h.breach("truth", "an erasure among healthy hosts has exit code %d", r.code)
-	}
-	for _, n := range h.members() {
-		h.search(n, func(file string, w *word) {
-			if w.path == p && w != h.stock[p] {
-				h.breach("secrecy", "after the erasure, %s has %v", file, w)
-			}
-		})
-	}
-}
-
-// search calls found for each word in each file of a host.
-func (h *history) search(n *node, found func(file string, w *word)) {
-	var buffer bytes.Buffer
-	must(h.t, filepath.WalkDir(n.dir, func(file string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() {
-			return nil //nolint:nilerr // a running host may just have removed it
-		}
-		f, err := os.Open(file)
-		if err != nil {
-			return nil //nolint:nilerr // the same
-		}
-		defer f.Close() //nolint:errcheck // only read
-		buffer.Reset()
-		_, err = buffer.ReadFrom(f)
-		for _, w := range h.wordsIn(buffer.Bytes()) {
-			found(file, w)
-		}
-		return err
-	}))
-}
-
-func (h *history) wordsIn(text []byte) (words []*word) {
-	for _, rest := range bytes.Split(text, []byte(wordMark))[1:] {
-		number, err := strconv.Atoi(string(rest[:min(3, len(rest))]))
-		if err == nil && len(rest) > 3 && rest[3] == '_' { // an output may be cut within a word
-			words = append(words, h.words[number])
-		}
-	}
-	return words
 }

@@ -27,8 +27,34 @@ var (
 		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
 	neverHeard = stated("a host that was off found nobody who knew of the refusal", "docs/mirror-rules.md",
 		"It was off when the canary refused the change, and came back while the canary and all waiting hosts were off")
-	canaryUnhealthy = stated("the canary failed with its old files too", "docs/mirror-rules.md",
+	canaryUnhealthy = stated("the canary was failing before", "docs/mirror-rules.md",
 		"A failed `on_change` or probe stops the others only if the host was healthy before")
+	canaryUnclear = stated("the canary failed with its old files after the rollback", "docs/mirror-rules.md",
+		"`on_change` or the probe fails with the old files too, or only some files could be written | after 20 seconds")
+	ownCheck = stated("a host with a lock ran its own check after that of another had failed", "docs/restart-lock.md",
+		"A failed check stops only its own host, and the next one runs its check")
+	firstOwnFiles = stated("a new host tried the first files below its own name", "docs/mirror-rules.md",
+		"A new mirror writes its first files, or takes over existing ones | No waves, but commands can refuse the files")
+	unbrokenLock = stated("old files came back at the very end of a probe, without a check", "docs/restart-lock.md",
+		"A command that has run is repeated or rolled back, and its host has held the lock without a break")
+	silentInSteps = stated("a rollout went on without a host of an earlier step that had fallen silent", "docs/mirror-rules.md",
+		"The rollout continues if another host [of its role](rollouts.md#hosts-with-different-roles) has passed")
+	leftOut = stated("a rollout left out a host that was off or failing", "docs/rollouts.md",
+		"hosts that were offline or failing or may not read the whole prefix, then get them as an ordinary change")
+	absentHost = stated("a good deploy failed while a host was off or cut off", "docs/concepts.md",
+		"`--wait all` | every host that may read the path")
+	markedHost = stated("a good deploy failed while a host was marked for maintenance", "docs/restart-lock.md",
+		"If its agent keeps running, stop them with a *mark*")
+	failingApplication = stated("a good deploy failed after a command had failed for another cause", "docs/mirrors.md",
+		"If one of the three commands fails, the host *refuses* the change")
+	sharedRestart = stated("a restart for the same write or a repair failed the probe of another mirror", "docs/restart-lock.md",
+		"They share the lock only for parts of the same write, or while one of them fails")
+	reloadWaitsForLock = stated("the reload after a rollout went back waited for the lock", "docs/restart-lock.md",
+		"Some files change without waiting: a rollout goes back")
+	secondRollout = stated("one of two rollouts was turned away", "docs/rollouts.md",
+		"If two rollouts of one prefix start together, one runs, and the other fails before it changes any file")
+	writtenMeanwhile = stated("a deploy failed because its path was written meanwhile", "docs/mirror-rules.md",
+		"somebody may have written one of its paths in the meantime")
 	joinedAtOnce = stated("a host joined before the others had noticed a write", "docs/rollouts.md",
 		"A new host that starts within a second of a write may get it untested")
 	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
@@ -41,8 +67,6 @@ var (
 		"somebody may have written one of its paths in the meantime, or its value may have expired")
 	namedByRollout = stated("a rollout names a host on which it has not seen its change", "docs/rollouts.md",
 		"The last line names these hosts, and the exit code is still 0")
-	outsideTheSteps = stated("a rollout was interrupted after its last write", "docs/rollouts.md",
-		"If you interrupt the command after it has stored the values, that line says `any host outside the steps` instead")
 	noMirror = stated("a wait fails because no host uses the change", "docs/concepts.md",
 		"`--for triggered` skips hosts without a mirror for the path, and fails if no host has one")
 	noCanary = stated("a rollout fails because no host can try it", "docs/mirror-rules.md",

@@ -8,15 +8,18 @@ import (
 // lockedApp is what the logbook says about an application under a restart lock, up to some run.
 type lockedApp struct {
 	*app
-	restart appRun // its last one
-	down    bool   // from a restart until its probe passes, or without a probe until a restart succeeds
-	onTrial bool   // its last restart may still be rolled back or repeated, and no other host has restarted since
-	forced  bool   // its last restart was the first one after a confirmation
-	checked bool   // its last check has passed, and no host has restarted since but for its own other applications
+	restart appRun        // its last one
+	fresh   []*word       // that this has loaded for the first time
+	wellAt  time.Duration // since when its probe has passed; forever: it has not
+	upAt    time.Duration // when it was last down
+	down    bool          // from a restart until its probe has passed for the hold, or without a probe until a restart succeeds
+	onTrial bool          // its last restart may still be rolled back or repeated, and no other host has restarted since
+	forced  bool          // its last restart was the first one after a confirmation
+	checked bool          // its last check has passed, and no host has restarted since but for its own other applications
 }
 
-// The law of the lock: no host restarts while another one is down from its restart, and each restart follows a check that has passed
-// while the host held the lock.
+// The law of the lock: no host restarts while another one is down from its restart, silent or marked, and each restart follows a check
+// that has passed while the host held the lock. No other mirror of the host restarts the application during a probe.
 func (h *history) requireLock() {
 	var all []*lockedApp
 	for _, a := range those(h.apps(), func(a *app) bool { return a.lock }) {
@@ -24,25 +27,28 @@ func (h *history) requireLock() {
 	}
 	runs := h.book.all()
 	for i, r := range runs {
-		at := slices.IndexFunc(all, func(a *lockedApp) bool { return a.String() == r.app })
+		at := slices.IndexFunc(all, func(a *lockedApp) bool { return a.app == r.app })
 		if at < 0 {
 			continue
 		}
 		a := all[at]
 		switch r.command {
-		case "check":
+		case checkCommand:
 			a.checked = r.passed()
-		case "probe":
-			a.down = a.down && !r.passed()
-			a.onTrial = a.onTrial || r.result == "failed"
-		case "restart":
+		case probeCommand:
+			a.noteProbe(r)
+		case restartCommand:
 			rivals := those(all, func(other *lockedApp) bool { return other.role == a.role && other.node != a.node })
+			own := those(all, func(other *lockedApp) bool { return other.node == a.node })
+			fresh := h.freshWords(runs, i)
 			if i >= h.lockJudged {
-				h.judgeRestart(a, r, rivals)
+				h.judgeRestart(a, r, fresh, rivals)
+				h.judgeAbsence(r, fresh, own, rivals)
+				h.judgeProbes(r, fresh, own)
 			}
 			isFirst := a.restart.command == "" // the first files in an empty directory are not probed
 			a.forced = h.wasForced(a.app, a.restart.at, r.at)
-			a.restart, a.checked, a.onTrial = r, false, !r.passed()
+			a.restart, a.fresh, a.checked, a.onTrial, a.wellAt = r, fresh, false, !r.passed(), forever
 			a.down = !r.passed() || (a.probe && !isFirst)
 			for _, other := range rivals {
 				other.checked, other.onTrial = false, false
@@ -52,9 +58,33 @@ func (h *history) requireLock() {
 	h.lockJudged = len(runs)
 }
 
-func (h *history) judgeRestart(a *lockedApp, r appRun, rivals []*lockedApp) {
+// noteProbe ends the time in which an application is down. New files are probed for the hold, and others until the probe passes.
+func (a *lockedApp) noteProbe(r appRun) {
+	if a.down {
+		a.upAt, a.onTrial = r.at, a.onTrial || r.failed()
+	}
+	if !r.passed() {
+		a.wellAt = forever
+		return
+	}
+	a.wellAt = min(a.wellAt, r.at)
+	isTested := slices.ContainsFunc(a.fresh, func(w *word) bool { return w.expires == 0 })
+	a.down = a.down && isTested && r.at+jitter < a.wellAt+a.hold
+}
+
+// freshWords returns the words of deploys that one of some runs has loaded, and no earlier restart of its application.
+func (h *history) freshWords(runs []appRun, i int) []*word {
+	return those(h.words, func(w *word) bool {
+		loads := func(r appRun) bool {
+			return r.app == runs[i].app && r.command == restartCommand && slices.Contains(r.words, w.String())
+		}
+		return w.deploy != nil && loads(runs[i]) && !slices.ContainsFunc(runs[:i], loads)
+	})
+}
+
+func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*lockedApp) {
 	h.seen.add("judged", "restarts under a lock")
-	down := those(rivals, func(other *lockedApp) bool { return other.down })
+	down := those(rivals, func(other *lockedApp) bool { return other.down || other.restart.ended > r.at })
 	checked := !a.check || a.checked || a.onTrial || a.down
 	switch {
 	case len(down) == 0 && checked:
@@ -64,11 +94,61 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, rivals []*lockedApp) {
 		h.excuse(lockConfirmed)
 	case len(down) > 0:
 		h.breach("the lock", "%v came while %s was down from its restart at %v", r, down[0].app, down[0].restart.at)
+	case len(fresh) == 0 && a.upAt > 0 && r.at < a.upAt+jitter:
+		h.excuse(unbrokenLock)
 	case h.lostLease(a.app, a.restart.at, r.at):
 		h.excuse(expirySkipsCheck)
 	default:
 		h.breach("the lock", "%v follows no check that has passed under the lock", r)
 	}
+}
+
+// judgeAbsence requires that a host does not take the lock for a write that came after another host fell silent or was marked.
+func (h *history) judgeAbsence(r appRun, fresh []*word, own, rivals []*lockedApp) {
+	blocks := func(k troubleKind) bool { return k.silences() || k == maintenance }
+	for _, t := range h.troublesWithin(r.at, r.at, blocks) {
+		isHit := func(a *lockedApp) bool { return slices.Contains(t.nodes, a.node) }
+		isApart := func(a *lockedApp) bool {
+			if t.kind == networkCut {
+				return a.restart.command != "" && isHit(a) != isHit(own[0])
+			}
+			return a.restart.command != "" && isHit(a)
+		}
+		cameLater := slices.ContainsFunc(fresh, func(w *word) bool { return w.deploy.began > t.from+tick })
+		mayHold := slices.ContainsFunc(own, func(a *lockedApp) bool {
+			return a.down || a.restart.command == "" || a.restart.ended+hearing > t.from
+		})
+		lockedBefore := slices.ContainsFunc(h.deploys, func(d *deploy) bool { return d.began >= h.opened && d.began <= t.from+tick })
+		if slices.ContainsFunc(rivals, isApart) && cameLater && !(mayHold && lockedBefore) && r.at < t.until {
+			h.breach("the lock", "%v came although %s since %v", r, t.kind, t.from)
+		}
+	}
+}
+
+// judgeProbes requires that a restart waits for the probes of the host's other mirrors with the lock, unless it is for the same write or
+// the host is failing.
+func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
+	isFailing := slices.ContainsFunc(own, func(a *lockedApp) bool { return a.onTrial })
+	for _, other := range those(own, func(a *lockedApp) bool { return a.app != r.app && a.probe && a.down && a.restart.ended <= r.at }) {
+		isOfSameWrite := func(w *word) bool { // its probe tests that write, or had got to know of it
+			return slices.ContainsFunc(other.fresh, func(o *word) bool { return o.deploy == w.deploy }) || w.deploy.removes(other.app)
+		}
+		switch {
+		case len(fresh) == 0 || len(other.fresh) == 0:
+			h.seen.add("no law applies", "a restart during a probe, where no new word shows the write")
+		case isFailing || slices.ContainsFunc(fresh, isOfSameWrite):
+			h.seen.add("judged", "restarts during a probe, for the same write or a repair")
+		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
+			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
+		default:
+			h.breach("the lock", "%v came during the probe of %s, which tests another write", r, other.app)
+		}
+	}
+}
+
+// removes reports whether a deploy removes a value of an application.
+func (d *deploy) removes(a *app) bool {
+	return slices.ContainsFunc(d.change.paths(), func(p string) bool { return d.change[p] == nil && a.uses(p) })
 }
 
 func (h *history) wasForced(a *app, from, until time.Duration) bool {

@@ -17,15 +17,17 @@ type load struct {
 // hearing is how long a host may take to connect again, or to learn what another one has done.
 const hearing = 15 * time.Second
 
-// The law of spread: where waves or a numbered first step promise one canary, no second host of a role loads a bad change.
+// The law of spread: where waves or a first step of one host promise one canary, no second host of a role loads a bad change.
 func (h *history) requireSpread() {
 	for _, w := range h.words {
 		if w.flaw == flawless || w.deploy.began < h.opened || w.judged {
 			continue
 		}
-		w.judged = true
+		for _, one := range append([]*word{w}, w.batch...) {
+			one.judged = true
+		}
 		h.seen.add("bad change", "written")
-		if slices.ContainsFunc(h.book.all(), func(r appRun) bool { return r.has(w) && r.result == "failed" }) {
+		if slices.ContainsFunc(h.book.all(), func(r appRun) bool { return r.has(w) && r.failed() }) {
 			h.seen.add("bad change", "tried, and failed a command")
 		}
 		h.requireOneHost(w)
@@ -43,12 +45,12 @@ func (h *history) requireOneHost(w *word) {
 	d := w.deploy
 	users := those(h.apps(), func(a *app) bool { return (a.check || a.onChange) && a.uses(w.path) && a.node.mayRead(d.prefix) })
 	harmless := slices.ContainsFunc(users, func(a *app) bool { return !a.notices(w) })
-	if !d.beginsWithOne() || harmless {
+	if !d.beginsWithOne() || harmless || w.batch != nil {
 		return
 	}
 	var tries []load
 	for _, a := range users {
-		i := slices.IndexFunc(d.runs, func(r appRun) bool { return r.app == a.String() && r.has(w) })
+		i := slices.IndexFunc(d.runs, func(r appRun) bool { return r.app == a && r.has(w) })
 		if i >= 0 && d.reachesBySteps(a.node) {
 			tries = append(tries, load{a, d.runs[i].at, i})
 		}
@@ -69,7 +71,7 @@ func (h *history) requireOneHost(w *word) {
 func (h *history) loadsOf(w *word) (loads []load) {
 	for _, a := range h.apps() {
 		runs := h.book.all()
-		i := slices.IndexFunc(runs, func(r appRun) bool { return r.command == "restart" && r.app == a.String() && r.has(w) })
+		i := slices.IndexFunc(runs, func(r appRun) bool { return r.command == restartCommand && r.app == a && r.has(w) })
 		if i >= 0 {
 			loads = append(loads, load{a, runs[i].at, i})
 		}
@@ -84,15 +86,18 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 		h.breach("spread", "%s has loaded %v, which its check refuses", l.app, w)
 	}
 	canaries := those(earlier, func(e load) bool { return e.program == l.program })
-	hasPassedForIt := func(e load) bool { return h.standsIn(e.app, l.app, w) && h.ranWith(e.app, w, "passed", l.at) }
-	hasLongFailed := func(e load) bool { return h.ranWith(e.app, w, "failed", l.at-hearing) }
+	hasPassedForIt := func(e load) bool { return h.standsIn(e.app, l.app, w) && h.ranWith(e.app, w, succeeded, l.at) }
+	hasLongFailed := func(e load) bool { return h.ranWith(e.app, w, refused, l.at-hearing) }
 	by := h.broughtBy(w, l)
 	switch {
-	case !h.promisesCanary(by, l):
+	case !h.promisesCanary(by, l), w.batch != nil && by.isRollout(): // per-host files get no canary there
 		h.seen.add("bad change", "loaded where no canary is promised")
 		return
 	case len(canaries) == 0:
 		h.seen.add("bad change", "loaded by the canary of a role")
+		return
+	case w.batch != nil && l.node.joined >= w.deploy.began: // no other host runs its files
+		h.excuse(firstOwnFiles)
 		return
 	case slices.ContainsFunc(earlier, hasPassedForIt) && !slices.ContainsFunc(canaries, hasLongFailed):
 		h.excuse(otherProgram)
@@ -102,18 +107,23 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 		h.excuse(excuse)
 		return
 	}
+	lost := 0 // hosts whose place the next one may take
 	for _, canary := range canaries {
 		switch {
 		case by != w.deploy && canary.at < by.began:
 			h.excuse(uncovered)
 		case by != w.deploy && by.reachesBySteps(l.node) && h.hadYetToTake(canary, w.deploy): // it has not had the word from the rollout
 			h.excuse(uncovered)
-		case h.wasUnreachable(w, canary, l):
-			h.excuse(canaryUnreachable)
+		case h.wasFailingBefore(w, canary) && !by.reachesBySteps(l.node):
+			h.excuse(canaryUnhealthy)
 		case h.cameBackAlone(w, canary, l):
 			h.excuse(neverHeard)
-		case h.wasUnhealthy(w, canary, l):
-			h.excuse(canaryUnhealthy)
+		case lost == 0 && h.wasUnreachable(w, canary, l):
+			lost++
+			h.excuse(canaryUnreachable)
+		case lost == 0 && h.failedWithOldFiles(w, canary, l) && !by.reachesBySteps(l.node):
+			lost++
+			h.excuse(canaryUnclear)
 		default:
 			h.breach("spread", "%s has loaded %v at %v, and %s had at %v", l.app, w, l.at, canary.app, canary.at)
 		}
@@ -138,39 +148,37 @@ func (h *history) hadYetToTake(l load, d *deploy) bool {
 	text := l.wants(d.after()).words()
 	changesText := !slices.Equal(text, l.wants(d.before).words())
 	return changesText && !slices.ContainsFunc(h.book.all()[:l.index], func(r appRun) bool {
-		return r.app == l.String() && slices.Equal(r.words, text)
+		return r.app == l.app && slices.Equal(r.words, text)
 	})
 }
 
 // ranWith reports whether a command of an application has had a result with a word, up to a time.
-func (h *history) ranWith(a *app, w *word, result string, until time.Duration) bool {
+func (h *history) ranWith(a *app, w *word, result outcome, until time.Duration) bool {
 	return slices.ContainsFunc(h.book.all(), func(r appRun) bool {
-		return r.app == a.String() && r.command != "check" && r.result == result && r.has(w) && r.at <= until
+		return r.app == a && r.command != checkCommand && r.result == result && r.has(w) && r.ended <= until
 	})
 }
 
 // promisesCanary reports whether the way by which a deploy has reached an application begins with one host.
 func (h *history) promisesCanary(d *deploy, l load) bool {
+	oneFirst := l.waves != "" && roomIn(l.waves, 0, 1+len(h.peersOf(l.app))) == 1
 	switch {
 	case d.reachesBySteps(l.node):
 		return d.beginsWithOne()
 	case d.isRollout() && l.node.mayRead(d.prefix): // it has missed the steps
-		return l.waves != "" && d.beginsWithOne()
+		return oneFirst && d.beginsWithOne()
 	}
-	return l.waves != ""
+	return oneFirst
 }
 
-// standsIn reports whether a word does not harm one application, and its success counts for another one.
+// standsIn reports whether a word does not harm one application, and its success counts for another one. That happens only among hosts
+// that are like no other. In waves, they also have the same template, and so no peer that could load the word after them.
 func (h *history) standsIn(one, other *app, w *word) bool {
-	sameCommands := (one.check || !other.check) && (one.probe || !other.probe)
-	sameText := one.expand(one.text+one.stored) == other.expand(other.text+other.stored)
-	loners := w.deploy.isRollout() && h.isLikeNoOther(one) && h.isLikeNoOther(other)
-	sameWaves := one.waves == other.waves || w.deploy.isRollout()
-	return !one.notices(w) && ((sameCommands && sameText && sameWaves) || loners)
+	return !one.notices(w) && w.deploy.isRollout() && h.isLikeNoOther(one) && h.isLikeNoOther(other)
 }
 
 func (h *history) isLikeNoOther(a *app) bool {
-	return strings.Contains(a.text, "{self}") || len(those(h.apps(), func(other *app) bool { return other.program == a.program })) == 1
+	return strings.Contains(a.text, "{place}") || len(those(h.apps(), func(other *app) bool { return other.program == a.program })) == 1
 }
 
 // passedOtherText returns the limit that applies if a canary of a template has passed a new text without a word, although the same values
@@ -199,23 +207,17 @@ func (h *history) passedOtherText(w *word, l load) *limit {
 // mayTakeTogether reports whether a template may have got two deploys at once: they were close, its host had a trouble between them, or it
 // was behind when the second one came.
 func (h *history) mayTakeTogether(a *app, first, second *deploy) bool {
-	runs := those(h.book.all(), func(r appRun) bool { return r.app == a.String() && r.at < second.began })
+	runs := those(h.book.all(), func(r appRun) bool { return r.app == a && r.at < second.began })
 	upToDate := len(runs) > 0 && slices.Equal(runs[len(runs)-1].words, a.wants(second.before).words())
 	return second.began-first.ended < hearing || h.troubled(a.node, first.began, second.began, anyTrouble) || !upToDate
 }
 
 // passedNewText reports whether all commands of a template have passed the text of some values for the first time, between a time and a load.
 func (h *history) passedNewText(a *app, values stock, from time.Duration, until load) bool {
-	text, last := a.wants(values).words(), "check"
-	switch {
-	case a.probe:
-		last = "probe"
-	case a.onChange:
-		last = "restart"
-	}
+	text, last := a.wants(values).words(), a.lastCommand()
 	runs := h.book.all()[:until.index]
 	first := slices.IndexFunc(runs, func(r appRun) bool {
-		return r.app == a.String() && r.command == last && r.passed() && slices.Equal(r.words, text)
+		return r.app == a && r.command == last && r.passed() && slices.Equal(r.words, text)
 	})
 	return first >= 0 && runs[first].at >= from
 }
@@ -246,15 +248,15 @@ func (h *history) wasUnreachable(w *word, canary, second load) bool {
 		return d.began <= second.at && slices.ContainsFunc(d.change.paths(), second.uses)
 	})
 	from := h.begun[at].from
-	knowsRefusal := h.ranWith(canary.app, w, "failed", from-hearing) && !h.troubled(second.node, canary.at, from-tick, anyTrouble)
-	return rewritten || (second.at-from >= 5*time.Minute && !knowsRefusal)
+	knowsRefusal := h.ranWith(canary.app, w, refused, from-hearing) && !h.troubled(second.node, canary.at, from-tick, anyTrouble)
+	return rewritten || (second.at-from >= lostAfter && !knowsRefusal)
 }
 
 // cameBackAlone reports whether a host in waves was off when its canary refused a word, and all other hosts with such waves for that
 // path were off from its return until its own load.
 func (h *history) cameBackAlone(w *word, canary, second load) bool {
 	at := slices.IndexFunc(h.begun, func(t *trouble) bool { return t.kind.stopsAgent() && t.touches(second.node, canary.at, canary.at) })
-	if at < 0 || w.deploy.reachesBySteps(second.node) || !h.ranWith(canary.app, w, "failed", second.at) {
+	if at < 0 || w.deploy.reachesBySteps(second.node) || !h.ranWith(canary.app, w, refused, second.at) {
 		return false
 	}
 	back := h.begun[at].until
@@ -265,13 +267,18 @@ func (h *history) cameBackAlone(w *word, canary, second load) bool {
 	return !slices.ContainsFunc(h.apps(), couldTell)
 }
 
-// wasUnhealthy reports whether a canary was failing when it got a bad word, or has failed without it before the second host got it.
-func (h *history) wasUnhealthy(w *word, canary, second load) bool {
-	runs := h.book.all()
-	failsWithout := func(r appRun) bool {
-		return r.app == canary.String() && r.command != "check" && r.result == "failed" && !r.has(w)
-	}
-	before := runs[:canary.index]
-	return failsWithout(lastRun(before, canary.app, "restart")) || failsWithout(lastRun(before, canary.app, "probe")) ||
-		slices.ContainsFunc(runs[canary.index:second.index], failsWithout)
+// failsWithout returns a test for the restarts and probes of an application that have failed without a word.
+func failsWithout(w *word, a *app) func(appRun) bool {
+	return func(r appRun) bool { return r.app == a && r.command != checkCommand && r.failed() && !r.has(w) }
+}
+
+// wasFailingBefore reports whether a canary was failing when it got a bad word.
+func (h *history) wasFailingBefore(w *word, canary load) bool {
+	before, fails := h.book.all()[:canary.index], failsWithout(w, canary.app)
+	return fails(lastRun(before, canary.app, restartCommand)) || fails(lastRun(before, canary.app, probeCommand))
+}
+
+// failedWithOldFiles reports whether a canary has also failed without a bad word, before the second host got it.
+func (h *history) failedWithOldFiles(w *word, canary, second load) bool {
+	return slices.ContainsFunc(h.book.all()[canary.index:second.index], failsWithout(w, canary.app))
 }

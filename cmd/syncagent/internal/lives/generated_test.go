@@ -18,22 +18,26 @@ import (
 // the outcome with the manual. The files generated_*_test.go have one part each:
 //
 //	values    what the operator writes: every value is a word that occurs once, and says whom it harms
-//	apps      the mirrors and templates that a role can have, and the commands of their applications
+//	apps      the mirrors and templates that a role can have
+//	commands  the checks, restarts and probes of their applications
 //	record    what those commands have seen, and what the operator has done
 //	fleet     roles, hosts and rights
 //	history   the operator's changes, repairs and erasures
+//	chapters  the kinds of stories of which a history is made
 //	deploy    the commands that make one change
 //	troubles  what happens to hosts meanwhile
-//	laws      the judge, with spread and lock in files of their own
+//	laws      the judge, with spread, pace, lock and secrecy in files of their own
 //	limits    its exceptions
+//	stories   rare histories that are written out
 //
-// The seed fixes the fleet, the keys of its hosts and the history. It does not fix the order of goroutines or the jitter of agents, so
-// a seed that failed may need some runs to fail again.
+// The seed fixes the fleet and the history. It does not fix the order of hosts in waves, which depends on the network's random ID, nor the
+// order of goroutines. So a seed that failed may need some runs to fail again.
 
 var (
 	firstSeed     = flag.Uint64("seed", 0, "the first seed of the generated deploys; 0: that of SYNCAGENT_TEST_SEED")
 	seedCount     = flag.Uint64("seeds", 2, "number of seeds of the generated deploys")
 	deployFeature = flag.String("deploys.with", "", "skip the generated fleets that have no feature with this in its name")
+	deployStop    = flag.Bool("deploys.stop", false, "end the generated deploys at the first seed that fails")
 	deployTrace   = flag.Bool("deploys.trace", false, "print the history of a generated fleet even if it passes")
 )
 
@@ -46,39 +50,34 @@ func TestGeneratedDeploys(t *testing.T) {
 	}
 	t.Cleanup(func() { t.Log(seen) })
 	for seed := first; seed < first+*seedCount; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { judgeSeed(t, seed, seen) })
-	}
-}
-
-// Each of these seeds has a rare meeting of features that one rule is for. A change to the generator's choices makes other fleets of
-// them: then take that rule out, and look for a new seed that fails.
-func TestG14_RareMeetingsOfGeneratedDeploys(t *testing.T) {
-	testkit.Slow(t)
-	t.Parallel()
-	for name, seed := range map[string]uint64{
-		"a repaired host waits for the one that it has stopped":       993363,
-		"two hosts have each run another part of a write":             993623,
-		"hosts that could not use their turn are released at once":    993771,
-		"a repair leaves the stopped text of a template the same":     993304,
-		"a rollout goes back over the part that a refuser had passed": 998291,
-	} {
-		t.Run(name, func(t *testing.T) { judgeSeed(t, seed, tally{}) })
+		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) { judgeSeed(t, seed, seen) })
+		if !passed && *deployStop {
+			return
+		}
 	}
 }
 
 // judgeSeed lets the history of a seed happen to its fleet.
 func judgeSeed(t *testing.T, seed uint64, seen tally) {
+	withHistory(t, seed, seen, func(h *history) {
+		h.estate.draw()
+		h.draw()
+		if !slices.ContainsFunc(h.features, func(f string) bool { return strings.Contains(f, *deployFeature) }) {
+			h.t.Skip("the fleet lacks the feature")
+		}
+		for _, feature := range h.features {
+			seen.add("feature", feature)
+		}
+		h.unfold()
+	})
+}
+
+// withHistory runs a test in virtual time, with a fleet that has only ci so far.
+func withHistory(t *testing.T, seed uint64, seen tally, test func(*history)) {
 	today := time.Now()
 	bubble.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(today)) // virtual time begins in 2000, and the kernel would date all files far in its future
-		e := newEstate(t, seed, seen)
-		if !slices.ContainsFunc(e.features, func(f string) bool { return strings.Contains(f, *deployFeature) }) {
-			t.Skip("the fleet lacks the feature")
-		}
-		for _, feature := range e.features {
-			seen.add("feature", feature)
-		}
-		newHistory(e).unfold()
+		test(newHistory(newEstate(t, seed, seen)))
 	})
 }
 

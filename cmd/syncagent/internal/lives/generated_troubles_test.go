@@ -24,12 +24,20 @@ const (
 	slowServices troubleKind = "calls of services are delayed"
 	appsDead     troubleKind = "the applications of a host are dead"
 	localEdit    troubleKind = "a file is edited locally"
+	maintenance  troubleKind = "a host is marked for maintenance"
 )
 
-var troubleKinds = []troubleKind{hostOff, hostOff, hostReboots, agentRestart, agentRestart, networkCut, slowServices, slowServices, appsDead, localEdit}
+var troubleKinds = []troubleKind{
+	hostOff, hostOff, hostOff, hostReboots, hostReboots, agentRestart, agentRestart, networkCut, networkCut, slowServices, appsDead, appsDead, localEdit,
+}
 
 // isMild reports whether a host still counts as healthy, so that a good change must succeed.
-func (k troubleKind) isMild() bool { return k == agentRestart || k == slowServices || k == localEdit }
+func (k troubleKind) isMild() bool {
+	return k != hostOff && k != networkCut && k != appsDead && k != maintenance
+}
+
+// silences reports whether the host does not answer some others.
+func (k troubleKind) silences() bool { return k.stopsAgent() || k == networkCut }
 
 // stopsAgent reports whether the host's agent does not run.
 func (k troubleKind) stopsAgent() bool { return k == hostOff || k == hostReboots || k == agentRestart }
@@ -42,6 +50,7 @@ type trouble struct {
 	kind        troubleKind
 	nodes       []*node // for a cut, one of its sides
 	from, until time.Duration
+	aims        bool // it hits the host whose command ran last, which often is the canary
 	edited      *app // by a local edit
 	luck        luck
 	end         func() // nil: it has not begun
@@ -58,18 +67,26 @@ type troubles struct {
 	kinds  []troubleKind // those of this seed
 	agenda []*trouble    // those that have not ended
 	begun  []*trouble
+	driver *node // on which the operator types in this chapter; no trouble hits it
 }
 
-// plan adds a trouble that begins after a delay. It spares the host on which the operator types.
-func (ts *troubles) plan(l luck, delay time.Duration, spared *node) {
+// plan adds a trouble that begins after a delay.
+func (ts *troubles) plan(l luck, delay time.Duration) {
 	kind := oneOf(l, ts.kinds...)
 	if len(ts.members()) < len(ts.nodes) && l.percent(40) {
 		kind = hostJoins
 	}
 	t := &trouble{kind: kind, from: ts.book.now() + delay, luck: newLuck(l.Uint64(), 0)}
 	length := oneOf(l, 8*time.Second, 30*time.Second, forever, forever)
-	others := those(ts.members()[1:], func(n *node) bool { return n != spared })
+	others := those(ts.members(), func(n *node) bool { return n != ts.driver && n.role != "" })
+	if len(others) == 0 {
+		return
+	}
 	t.nodes = []*node{oneOf(l, others...)}
+	if slices.ContainsFunc(t.nodes[0].apps, func(a *app) bool { return a.lock }) && l.percent(20) {
+		kind, t.kind = maintenance, maintenance
+	}
+	t.aims = delay > 0 && kind != hostJoins && kind != slowServices && kind != maintenance && l.percent(50)
 	some := those(others, func(n *node) bool { return n == t.nodes[0] || l.percent(40) })
 	switch kind {
 	case hostReboots:
@@ -89,6 +106,19 @@ func (ts *troubles) plan(l luck, delay time.Duration, spared *node) {
 	t.until = t.from + length
 	if len(t.nodes) > 0 && !slices.ContainsFunc(ts.agenda, t.clashes) {
 		ts.agenda = append(ts.agenda, t)
+	}
+}
+
+// aim turns a trouble to the host whose command ran last, if that is free for it.
+func (ts *troubles) aim(t *trouble) {
+	runs := ts.book.all()
+	if len(runs) == 0 {
+		return
+	}
+	aimed := &trouble{kind: t.kind, nodes: []*node{runs[len(runs)-1].app.node}}
+	isInTheWay := func(other *trouble) bool { return other != t && aimed.clashes(other) }
+	if aimed.nodes[0] != ts.driver && !slices.ContainsFunc(ts.agenda, isInTheWay) {
+		t.nodes = aimed.nodes
 	}
 }
 
@@ -138,6 +168,9 @@ func (ts *troubles) endAll() {
 
 // advance begins or ends a trouble.
 func (ts *troubles) advance(t *trouble) {
+	if t.end == nil && t.aims {
+		ts.aim(t)
+	}
 	var names []string
 	for _, n := range t.nodes {
 		names = append(names, n.name)
@@ -174,9 +207,12 @@ func (ts *troubles) begin(t *trouble) (end func()) {
 	case slowServices:
 		return delayCalls(t.luck, t.nodes)
 	case appsDead:
-		mark := filepath.Join(ts.book.dir, "dead-"+n.name)
-		must(ts.t, os.WriteFile(mark, nil, 0o600))
-		return func() { must(ts.t, os.Remove(mark)) }
+		ts.machinery.with(func() { ts.machinery.dead[n] = true })
+		return func() { ts.machinery.with(func() { delete(ts.machinery.dead, n) }) }
+	case maintenance:
+		mark := n.lockPrefix() + "/" + n.name + "/maintenance"
+		ts.nodes[0].run("put", mark, "yes")
+		return func() { ts.nodes[0].run("rm", mark) }
 	case hostJoins:
 		ts.install(n)
 	case localEdit:

@@ -40,10 +40,12 @@ func isBelow(p, prefix string) bool {
 type flaw string
 
 const (
-	flawless flaw = "good"
-	typo     flaw = "typo"  // the check, and the restart too
-	crash    flaw = "crash" // the restart
-	sickness flaw = "sick"  // only the probe
+	flawless     flaw = "good"
+	typo         flaw = "typo"  // the check, and the restart too
+	crash        flaw = "crash" // the restart
+	sickness     flaw = "sick"  // only the probe
+	lateSickness flaw = "late"  // only the probe, after it has passed for a while
+	fromAfar     flaw = "afar"  // only the probe of a rollout
 )
 
 const (
@@ -58,6 +60,11 @@ type word struct {
 	flaw   flaw
 	victim string // the role that it harms, or everybody
 
+	batch []*word // the words that the same write gives to all hosts of a role, each below its own name; nil: it is alone
+
+	slows string        // the command that takes longer on the first host that has the word; empty: none
+	delay time.Duration // by so much
+
 	readsOld bool          // as an edition, it reads the value "old"
 	expires  time.Duration // by the clock of the record; 0: never
 	deploy   *deploy       // that wrote it; nil: it was there from the start
@@ -67,6 +74,8 @@ type word struct {
 func (w *word) String() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s%03d_%s_%s", wordMark, w.number, w.flaw, w.victim), "_")
 }
+
+func (w *word) harms(role string) bool { return w.victim == everybody || w.victim == role }
 
 // hasExpired reports false for nil.
 func (w *word) hasExpired(at time.Duration) bool { return w != nil && w.expires > 0 && w.expires <= at }

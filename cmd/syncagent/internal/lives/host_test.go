@@ -46,6 +46,7 @@ type machine struct {
 
 	adjust func(*p2p.Options) // changes those of its agent; may be nil
 	log    *slog.Logger       // of its agent; may be nil
+	ctx    context.Context    // in which its agent runs; may be nil
 
 	api *http.Transport // nil: the agent does not run
 	end func()
@@ -121,7 +122,7 @@ func (m *machine) launch() <-chan error {
 	m.ready = make(chan struct{})
 	a, err := m.newAgent(agent.Config{}, agent.Options{Version: "test"})
 	must(m.t, err)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(cmp.Or(m.ctx, context.Background()))
 	done := make(chan error, 1)
 	go func() { done <- a.Run(ctx) }()
 	m.end = func() {

@@ -1,0 +1,391 @@
+package lives
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// The law of pace: a change reaches hosts in the steps that the operator has set, after each hold, and without needless waiting.
+// It needs no bad value, so most deploys test it. The times of a deploy are judged only if it began in a fleet at rest, because
+// otherwise the log does not tell which change a command is for.
+
+const (
+	lostAfter = 5 * time.Minute // waves wait so long for a host that has fallen silent
+	reaction  = 3 * time.Second // for a host to notice that its turn has come, and to take its lock
+	jitter    = 10 * time.Millisecond
+)
+
+// turn is the time in which an application tested the files of a deploy.
+type turn struct {
+	*app
+	began    time.Duration // its first command
+	passed   time.Duration // when its last command first succeeded; forever: it has not, or the files harm it
+	restarts int
+}
+
+func (t turn) healthy() time.Duration { return t.passed + t.hold }
+
+// isChangedBy reports whether a deploy gives an application other files.
+func (a *app) isChangedBy(d *deploy) bool {
+	return !slices.Equal(a.wants(d.after()).words(), a.wants(d.before).words())
+}
+
+// turnsOf returns the turns of a deploy that began before a time, in their order.
+func (h *history) turnsOf(d *deploy, until time.Duration) (turns []turn) {
+	runs := those(h.book.since(d.began), func(r appRun) bool { return r.at < until })
+	for _, a := range those(h.apps(), func(a *app) bool { return a.isChangedBy(d) && a.node.joined < h.opened }) {
+		text := a.wants(d.after()).words()
+		own := those(runs, func(r appRun) bool { return r.app == a && slices.Equal(r.words, text) })
+		if len(own) == 0 {
+			continue
+		}
+		t := turn{app: a, began: own[0].at, passed: forever}
+		t.restarts = len(those(own, func(r appRun) bool { return r.command == restartCommand }))
+		last := slices.IndexFunc(own, func(r appRun) bool { return r.command == a.lastCommand() && r.passed() })
+		if last >= 0 && !a.suffersFrom(d.after()) {
+			t.passed = own[last].ended
+		}
+		turns = append(turns, t)
+	}
+	slices.SortStableFunc(turns, func(a, b turn) int { return cmp.Compare(a.began, b.began) })
+	return turns
+}
+
+// requirePace judges the deploys since its last call.
+func (h *history) requirePace() {
+	for i := h.paceJudged; i < len(h.deploys); i++ {
+		d, until := h.deploys[i], h.book.now()
+		if i+1 < len(h.deploys) {
+			until = h.deploys[i+1].began
+		}
+		calm := d.fromRest && len(h.troublesWithin(h.opened, until, anyTrouble)) == 0
+		if d.isRollout() {
+			h.requireStepSizes(d, calm)
+		}
+		if !d.fromRest || d.way == "put --ttl" {
+			h.seen.add("no law applies", "the times of a deploy that overlaps another, or has a TTL")
+			continue
+		}
+		turns := h.turnsOf(d, until)
+		if d.isRollout() {
+			h.requireSteps(d, turns)
+		} else {
+			h.requireWaves(d, turns, calm)
+		}
+		if calm {
+			h.requireOneRestart(d, turns, until)
+		}
+		h.requireNoIdling(d, turns, until)
+	}
+	h.paceJudged = len(h.deploys)
+}
+
+// sizeOf returns how many of n hosts a numbered step stands for.
+func sizeOf(step string, n int) int {
+	digits, isShare := strings.CutSuffix(step, "%")
+	number, err := strconv.Atoi(digits)
+	switch {
+	case err != nil: // all
+		return n
+	case isShare:
+		return (n*number + 99) / 100
+	}
+	return min(number, n)
+}
+
+// roomIn returns how many of n hosts may have a change in some waves, once so many have been healthy with it for the hold.
+func roomIn(waves string, healthy, n int) int {
+	for step := range strings.SplitSeq(waves, ",") {
+		if strings.HasPrefix(step, "+") {
+			return healthy + sizeOf(step[1:], n)
+		}
+		if healthy < sizeOf(step, n) {
+			return sizeOf(step, n)
+		}
+	}
+	return n
+}
+
+// requireWaves requires that the hosts of each program take a write when their waves have room for them. In a calm fleet, that is also
+// the time by which they must have begun.
+func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
+	for i, t := range turns {
+		isPeer := func(other turn) bool { return other.program == t.program }
+		before, n := those(turns[:i], isPeer), 1+len(h.peersOf(t.app))
+		if t.waves == "" || len(before) == 0 {
+			continue
+		}
+		opens := forever // when the waves have room for one more
+		for _, at := range append([]time.Duration{d.began}, healthyTimes(before)...) {
+			healthy := len(those(before, func(other turn) bool { return other.healthy() <= at }))
+			if roomIn(t.waves, healthy, n) > len(before) {
+				opens = min(opens, at)
+			}
+		}
+		h.seen.add("judged", "turns in waves")
+		switch {
+		case t.began+jitter < opens && t.lock && t.check && h.haveAllFailedTheirCheck(d, before, t.began):
+			h.excuse(ownCheck)
+		case t.began+jitter < opens && h.mayBeReplaced(d, before, t):
+			h.seen.add("no law applies", "the size of a wave after a host has been lost or has returned")
+		case t.began+jitter < opens:
+			h.breach("pace", "%s began at %v as host %d of the waves %s, before enough hosts had passed their hold", t.app, t.began, len(before)+1, t.waves)
+		case calm && h.hasWavesToItself(d, t.app) && t.began > max(opens, before[0].began)+reaction+min(d.delay()/4, 5*time.Second):
+			h.breach("pace", "the waves %s had room for %s at %v, but it began at %v", t.waves, t.app, opens, t.began)
+		}
+	}
+}
+
+func healthyTimes(turns []turn) (times []time.Duration) {
+	for _, t := range turns {
+		times = append(times, t.healthy())
+	}
+	return times
+}
+
+// haveAllFailedTheirCheck reports whether some turns have come no further than to a failed check by a time, unless they have passed.
+func (h *history) haveAllFailedTheirCheck(d *deploy, turns []turn, until time.Duration) bool {
+	runs := those(h.book.since(d.began), func(r appRun) bool { return r.at < until })
+	open := those(turns, func(t turn) bool { return t.healthy() > until })
+	return !slices.ContainsFunc(open, func(t turn) bool { return !lastRun(runs, t.app, checkCommand).failed() })
+}
+
+// mayBeReplaced reports whether a trouble before a turn may have taken it or an earlier one out of the count. The law of spread judges how
+// far a bad change gets then.
+func (h *history) mayBeReplaced(d *deploy, before []turn, t turn) bool {
+	failed := func(other turn) bool { return h.troubled(other.node, d.began, t.began, appsDead.is) }
+	if slices.ContainsFunc(before, failed) {
+		return true
+	}
+	isLong := func(k troubleKind) bool { return k == hostOff || k == networkCut }
+	lost := t.began-d.began >= lostAfter || len(before) > 1
+	return lost && len(h.troublesWithin(d.began, t.began, isLong)) > 0
+}
+
+// hasWavesToItself reports whether only the waves of its own program decide when an application takes a deploy, and all its hosts
+// count for each other.
+func (h *history) hasWavesToItself(d *deploy, a *app) bool {
+	isInTheWay := func(other *app) bool {
+		if other.program == a.program {
+			return !other.isChangedBy(d)
+		}
+		return slices.ContainsFunc(d.change.paths(), other.uses) && (other.role == a.role || h.isHarmful(d.after()))
+	}
+	return !a.lock && !h.isLikeNoOther(a) && !slices.ContainsFunc(h.apps(), isInTheWay)
+}
+
+// requireStepSizes requires that the steps which a rollout has printed are those that were typed. A canary that it adds must be needed.
+func (h *history) requireStepSizes(d *deploy, calm bool) {
+	hostsWith := func(is func(*app) bool) int {
+		return len(those(h.members(), func(n *node) bool { return n.mayRead(d.prefix) && slices.ContainsFunc(n.apps, is) }))
+	}
+	most := hostsWith(func(a *app) bool { return slices.ContainsFunc(d.change.paths(), a.uses) })
+	least := hostsWith(func(a *app) bool { return a.isChangedBy(d) })
+	total := 0
+	for i, m := range d.moves {
+		h.seen.add("judged", "steps of rollouts")
+		before := total
+		total += len(m.hosts)
+		isOther := func(name string) bool {
+			return name != m.step && !strings.HasPrefix(name, strings.TrimSuffix(m.step, "*"))
+		}
+		switch {
+		case m.step == "" && (len(m.hosts) != 1 || i == 0):
+			h.breach("pace", "the rollout adds %v as a canary, as its move %d", m.hosts, i+1)
+		case m.step == "" && calm && !h.needsCanary(d, i):
+			h.breach("pace", "the rollout adds the canary %v, although a host of its role has passed the change", m.hosts)
+		case m.step == "":
+		case isName(m.step) && slices.ContainsFunc(m.hosts, isOther):
+			h.breach("pace", "the step %s has the hosts %v", m.step, m.hosts)
+		case isName(m.step):
+		case total > max(before, sizeOf(m.step, most)):
+			h.breach("pace", "after the step %s, %d of at most %d hosts have the change", m.step, total, most)
+		case calm && total < sizeOf(m.step, least):
+			h.breach("pace", "after the step %s, only %d of at least %d hosts have the change", m.step, total, least)
+		}
+	}
+}
+
+// needsCanary reports whether the host of a move has an application for which no earlier host has tested a rollout.
+func (h *history) needsCanary(d *deploy, move int) bool {
+	return slices.ContainsFunc(h.apps(), func(a *app) bool {
+		hasTested := func(other *app) bool { return d.moveOf(other.node) < move && other.isChangedBy(d) }
+		concerned := d.moveOf(a.node) == move && a.hasCommands() && slices.ContainsFunc(d.change.paths(), a.uses)
+		return concerned && (h.isLikeNoOther(a) || a.hasOwnFiles() || !slices.ContainsFunc(h.peersOf(a), hasTested))
+	})
+}
+
+// requireSteps requires that a host begins a rollout only in its step, when those before have been well for the hold, also by the probe
+// of the rollout. A later step gives a file to two hosts of a role only after one of that role has run the change.
+func (h *history) requireSteps(d *deploy, turns []turn) {
+	end := turn{began: d.ended}
+	for _, t := range turns {
+		move := d.moveOf(t.node)
+		if !d.stored && !d.hasStepped(t.node) {
+			h.breach("pace", "%s has run a rollout that never reached its host", t.app)
+		}
+		earlier := those(turns, func(other turn) bool { return d.moveOf(other.node) < move })
+		h.requireHold(d, earlier, t, t.String()+" began")
+		together := those(turns, func(other turn) bool {
+			return other.program == t.program && d.moveOf(other.node) == move && other.node != t.node && sharesNewWord(d, other.app, t.app)
+		})
+		tested := slices.ContainsFunc(earlier, func(other turn) bool { return other.program == t.program })
+		switch {
+		case move == 0 || move == len(d.moves) || len(together) == 0 || tested:
+		case h.isLikeNoOther(t.app):
+			h.excuse(otherProgram)
+		default:
+			h.breach("pace", "%s and %s got a change in one step, and no host of their role had run it", t.app, together[0].app)
+		}
+	}
+	if d.stored && !d.interrupted {
+		h.requireHold(d, those(turns, func(t turn) bool { return d.hasStepped(t.node) }), end, "the rollout ended")
+	}
+}
+
+// sharesNewWord reports whether a deploy gives the same word to two applications.
+func sharesNewWord(d *deploy, one, other *app) bool {
+	after := d.after()
+	return slices.ContainsFunc(d.change.paths(), func(p string) bool {
+		return after[p] != nil && one.showsWord(after, after[p]) && other.showsWord(after, after[p])
+	})
+}
+
+// requireHold requires that the hosts of the earlier steps of a rollout had been well for its hold when a turn began.
+func (h *history) requireHold(d *deploy, earlier []turn, next turn, what string) {
+	for _, t := range earlier {
+		well := t.passed
+		if t.probe {
+			well = t.healthy()
+		}
+		h.seen.add("judged", "holds of rollouts")
+		switch {
+		case well+d.hold <= next.began+jitter:
+		case h.troubled(t.node, d.began, next.began, troubleKind.silences) && !h.lacksCanary(d, earlier, next):
+			h.excuse(silentInSteps)
+		default:
+			h.breach("pace", "%s at %v, before %s had been well for the hold of %v", what, next.began, t.app, d.hold)
+		}
+	}
+	if d.probe == nil || len(earlier) == 0 {
+		return
+	}
+	probes := those(d.probe.runs, func(r appRun) bool { return r.at > earlier[0].began && r.at < next.began })
+	passedFor := func(i int) bool { // the probe has passed from this run on, for the hold
+		rest := those(probes[i:], func(r appRun) bool { return r.at <= probes[i].at+d.hold })
+		return probes[i].at+d.hold <= next.began+jitter && !slices.ContainsFunc(rest, func(r appRun) bool { return !r.passed() })
+	}
+	since := those(earlier, func(t turn) bool {
+		return t.passed < next.began && !h.troubled(t.node, d.began, next.began, anyTrouble)
+	})
+	for i, r := range probes {
+		if passedFor(i) && !slices.ContainsFunc(since, func(t turn) bool { return t.passed > r.at }) {
+			h.seen.add("judged", "probes of rollouts")
+			return
+		}
+	}
+	h.breach("pace", "%s at %v, before the probe of the rollout had passed for its hold", what, next.began)
+}
+
+// lacksCanary reports whether hosts of a role have begun a rollout before a turn of that role, and none of them has passed.
+func (h *history) lacksCanary(d *deploy, earlier []turn, next turn) bool {
+	if next.app == nil || !d.hasStepped(next.node) {
+		return false
+	}
+	canaries := those(earlier, func(t turn) bool { return t.program == next.program && sharesNewWord(d, t.app, next.app) })
+	return len(canaries) > 0 && !h.isLikeNoOther(next.app) && !slices.ContainsFunc(canaries, func(t turn) bool { return t.passed < next.began })
+}
+
+// requireOneRestart requires that a good change restarts each application once, and only if it is concerned.
+func (h *history) requireOneRestart(d *deploy, turns []turn, until time.Duration) {
+	if !d.stored || h.isHarmful(d.after()) {
+		return
+	}
+	for _, r := range those(h.book.since(d.began), func(r appRun) bool { return r.command == restartCommand && r.at < until }) {
+		i := slices.IndexFunc(turns, func(t turn) bool { return t.app == r.app })
+		h.seen.add("judged", "restarts of good changes in a calm fleet")
+		switch {
+		case h.wasDisturbed(d.began, until):
+			h.excuse(sharedRestart)
+		case i < 0 || !slices.Equal(r.words, r.app.wants(d.after()).words()):
+			h.breach("pace", "%v is for files that the deploy has not asked for: %v", r, r.words)
+		case turns[i].restarts > 1:
+			h.breach("pace", "one good change has restarted %s %d times", r.app, turns[i].restarts)
+		}
+	}
+}
+
+// requireNoIdling requires that some command runs at nearly all times of a deploy, apart from holds. A host that was off before it began
+// changes nothing about that, unless it has a lock.
+func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) {
+	concerned := those(h.apps(), func(a *app) bool { return slices.ContainsFunc(d.change.paths(), a.uses) })
+	troubles := h.troublesWithin(h.opened, until, anyTrouble)
+	wasOffAllAlong := func(t *trouble) bool { return t.kind == hostOff && t.from < d.began && t.until >= min(until, d.ended) }
+	hasLock := slices.ContainsFunc(concerned, func(a *app) bool { return a.lock })
+	undisturbed := len(troubles) == 0 || (d.isRollout() && !hasLock && len(those(troubles, wasOffAllAlong)) == len(troubles))
+	unseen := slices.ContainsFunc(concerned, func(a *app) bool { return !a.hasCommands() && a.waves != "" })
+	if !undisturbed || d.interrupted || unseen || len(turns) == 0 {
+		h.seen.add("no law applies", "the idle time of a deploy with troubles, an interruption, or hosts without commands")
+		return
+	}
+	end, allowed := turns[len(turns)-1].began, time.Duration(0)
+	if d.waits {
+		end = d.ended
+	}
+	for _, a := range concerned {
+		allowed = max(allowed, a.hold)
+	}
+	if d.isRollout() {
+		idle := those(d.moves, func(m move) bool {
+			return !slices.ContainsFunc(turns, func(t turn) bool { return slices.Contains(m.hosts, t.node.name) })
+		})
+		allowed += time.Duration(1+len(idle)) * (d.hold + 2*time.Second)
+	}
+	allowed += reaction + min(d.delay()/4, 5*time.Second)
+	h.seen.add("judged", "idle times of deploys")
+	busy, verdict := d.began, forever
+	for _, r := range append(those(h.book.since(d.began), func(r appRun) bool { return r.at <= end }), appRun{at: end, ended: end}) {
+		if r.at-busy > allowed {
+			h.breach("pace", "no command ran from %v to %v, which is longer than %v", busy, r.at, allowed)
+		}
+		busy = max(busy, r.ended)
+		if r.failed() && r.command != probeCommand && !r.app.lock {
+			verdict = min(verdict, r.ended)
+		}
+	}
+	if d.waits && d.result.code != cli.ExitOK && !hasLock && d.ended > verdict+2*allowed+hearing+d.delay() {
+		h.breach("pace", "a command failed at %v, but the deploy ended only at %v", verdict, d.ended)
+	}
+}
+
+// requireOthersGoOn requires that a good write reaches the other hosts while one is away. Waves wait for that one only if it may have
+// the change. A lock waits without end, and with it the rest of a write.
+func (h *history) requireOthersGoOn(d *deploy, away *trouble) {
+	hasLock := slices.ContainsFunc(h.apps(), func(a *app) bool { return a.lock && slices.ContainsFunc(d.change.paths(), a.uses) })
+	if hasLock || !d.stored || h.isHarmful(h.stock) || d.way == "put --ttl" || !away.kind.silences() {
+		h.pass(2*hearing, nil)
+		return
+	}
+	limit := 50 * time.Second
+	if away.from > d.began {
+		limit += lostAfter
+	}
+	left := h.await(limit, func() string {
+		runs := h.book.all()
+		for _, a := range those(h.apps(), func(a *app) bool { return !slices.Contains(away.nodes, a.node) }) {
+			if lack := a.lacks(h.stock, runs); lack != "" {
+				return lack
+			}
+		}
+		return ""
+	})
+	h.seen.add("judged", "writes without a host")
+	if left != "" {
+		h.breach("pace", "one host is away, and after %v %s", limit, left)
+	}
+}

@@ -1,0 +1,222 @@
+package lives
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/internal/testkit"
+)
+
+// Some rules are for a meeting of features that only one seed in hundreds produces. Each has a story here: a fleet and a history that are
+// written out, so that no change to the generator's choices alters them. The judge is that of the generated deploys.
+// Some meetings also need a certain order of the hosts in waves, which is random. So `make faults` gives each story several runs.
+
+// withStory runs a story in a fleet at rest, and has it judged to the end. The first values include the optional ones that are named.
+func withStory(t *testing.T, roles []role, optional string, tell func(*history)) {
+	testkit.Slow(t)
+	t.Parallel()
+	withHistory(t, 1, tally{}, func(h *history) {
+		for _, r := range roles {
+			for i, p := range r.programs {
+				p.name, p.role = fmt.Sprint("app", i+1), r.name
+			}
+			h.addRole(r)
+		}
+		first := h.changeOf(optional)
+		for _, p := range those(h.paths(h.apps()...), func(p string) bool { return !isOptional(p) }) {
+			first[p] = h.newWord(p)
+		}
+		h.begin(first)
+		h.open(h.nodes[0], t.Name())
+		tell(h)
+		h.endAll()
+		h.requireProgress()
+	})
+}
+
+// programOf returns a program with on_change, a layout and some more features.
+func programOf(layoutName, waves, features string) *program {
+	has := func(name string) bool { return slices.Contains(strings.Fields(features), name) }
+	return &program{
+		layout: layouts[slices.IndexFunc(layouts, func(l *layout) bool { return l.name == layoutName })], waves: waves, hold: 3 * time.Second,
+		onChange: true, check: has("check"), probe: has("probe"), rollback: has("rollback"), lock: has("lock"), service: has("service"),
+	}
+}
+
+// changeOf returns the change that a text such as "web/conf=crash certs/cert web/sub/extra=removed" stands for. Relative paths are below
+// appsPrefix, and a flaw harms all roles.
+func (h *history) changeOf(text string) stock {
+	change := stock{}
+	for field := range strings.FieldsSeq(text) {
+		p, how, _ := strings.Cut(field, "=")
+		if !path.IsAbs(p) {
+			p = path.Join(appsPrefix, p)
+		}
+		change[p] = h.newWord(p)
+		switch how {
+		case "":
+		case "removed":
+			change[p] = nil
+		default:
+			change[p].flaw, change[p].victim = flaw(how), everybody
+		}
+	}
+	return change
+}
+
+// write makes a change with a batch, and lets some time pass.
+func (h *history) write(change string, then time.Duration) {
+	h.perform(&deploy{change: h.changeOf(change), way: "batch"})
+	h.pass(then, nil)
+}
+
+// writeAndWait makes a change with a batch that waits for all hosts.
+func (h *history) writeAndWait(change string) {
+	h.perform(&deploy{change: h.changeOf(change), way: "batch", waits: true})
+}
+
+func (h *history) rollOut(change, prefix, steps string) {
+	h.perform(&deploy{change: h.changeOf(change), way: "rollout", prefix: prefix, steps: steps, hold: 2 * time.Second, waits: true})
+}
+
+// befall plans a trouble of some hosts.
+func (h *history) befall(kind troubleKind, names string, after, length time.Duration) {
+	nodes := those(h.nodes, func(n *node) bool { return slices.Contains(strings.Fields(names), n.name) })
+	h.agenda = append(h.agenda, &trouble{kind: kind, nodes: nodes, from: h.book.now() + after, until: h.book.now() + after + length, luck: newLuck(0, 0)})
+}
+
+// lb1 shares one file of the write with the refuser, and its agent restarts when the repair comes. The refuser waits for it only if lb1 comes
+// first in the waves, which is so in every second network.
+func TestG14_RepairedHostWaitsForTheOneThatItHasStopped(t *testing.T) {
+	withStory(t, []role{
+		{name: "web", size: 1, programs: []*program{
+			programOf("template that differs by host", "1,all", "rollback"),
+			programOf("mirror of a single file", "1,all", "rollback service"),
+		}},
+		{name: "lb", size: 1, reads: topPrefix, programs: []*program{programOf("template", "1,all", "rollback service")}},
+	}, "", func(h *history) {
+		h.write("certs/cert lb/conf web/conf=crash", 20*time.Second)
+		h.befall(agentRestart, "lb1", 0, 3*time.Second)
+		h.pass(2*time.Second, nil)
+		h.write("web/conf", 0)
+	})
+}
+
+// A refuser goes first with its repair, while the other host may be the first for the rest of that write.
+func TestG14_TwoHostsHaveEachRunAnotherPartOfAWrite(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("mirror of the shared certificate", "1,all", "rollback"),
+		programOf("mirror of the role's files", "1,all", "rollback"),
+	}}}, "", func(h *history) {
+		for _, name := range []string{"web1", "web2"} {
+			h.befall(hostOff, name, 0, 5*time.Second)
+			h.pass(time.Second, nil)
+			h.write("web/conf=crash", 12*time.Second)
+			h.writeAndWait("certs/cert web/conf")
+		}
+	})
+}
+
+// The mirrors have different waves, so only each host's own refusal of the first part keeps the second one back. Its repair ends that
+// on all hosts at once.
+func TestG14_HostsThatCouldNotUseTheirTurnAreNotReleasedTogether(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{
+		programOf("mirror of the role's files", "3", "check"),
+		programOf("mirror of the shared certificate", "1,all", "rollback service"),
+	}}}, "", func(h *history) {
+		h.befall(slowServices, "web1 web2 web3", 0, 8*time.Second)
+		h.pass(time.Second, nil)
+		h.write("web/conf=typo certs/cert=crash", 50*time.Second)
+		h.write("web/conf", 20*time.Second)
+		h.write("certs/cert", 0)
+	})
+}
+
+func TestG14_RepairLeavesTheStoppedTextOfATemplateTheSame(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, special: []int{1}, programs: []*program{
+		programOf("stored template with editions", "1,+2", "check rollback"),
+		programOf("template with an override of a shared value", "1,+2", "check rollback"),
+		programOf("template with a switch", "1,+2", "probe rollback"),
+	}}}, "", func(h *history) {
+		change := h.changeOf("web/conf web/old=crash /cfg/templates/web/edition")
+		change["/cfg/templates/web/edition"].readsOld = false
+		h.perform(&deploy{change: change, way: "batch", waits: true})
+		h.pass(32*time.Second, nil)
+		h.rollOut("web/conf", appsPrefix, "1,all")
+		h.pass(4*time.Second, nil)
+		h.writeAndWait("web/old")
+	})
+}
+
+func TestG14_RolloutGoesBackOverThePartThatARefuserHadPassed(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: "/", programs: []*program{
+		programOf("mirror of {self}", "1,all", "check lock rollback"),
+		programOf("template that differs by host", "1,all", "probe rollback"),
+	}}}, "", func(h *history) {
+		h.write("web/conf /cfg/hosts/web1/conf=crash", 30*time.Second)
+		h.writeAndWait("/cfg/hosts/web1/conf=crash")
+		h.befall(hostOff, "web2", 4*time.Second, forever)
+		h.pass(20*time.Second, nil)
+		h.rollOut("web/conf /cfg/hosts/web1/conf=crash /cfg/hosts/web2/conf /cfg/hosts/web3/conf", topPrefix, "1,all")
+		h.endAll()
+		h.rollOut("/cfg/hosts/web1/conf", "/cfg/hosts/web1", "1,all")
+	})
+}
+
+func TestG14_HostWithAnOverrideOpensNoWave(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 4, reads: topPrefix, special: []int{0, 1}, programs: []*program{
+		programOf("template with an override of a shared value", "1,+2", "rollback"),
+	}}}, "", func(h *history) {
+		h.write("web/conf=crash", 20*time.Second)
+		h.writeAndWait("web/conf")
+	})
+}
+
+func TestG14_RolloutReleasesTheRestOfTheWriteThatItRepairs(t *testing.T) {
+	withStory(t, []role{
+		{name: "web", size: 3, reads: topPrefix, programs: []*program{
+			programOf("stored template with editions", "1,+2", "check"),
+			programOf("mirror of a single file", "1,+2", "probe rollback service"),
+		}},
+		{name: "lb", size: 2, reads: topPrefix, programs: []*program{programOf("template with a switch", "1,+2", "probe rollback")}},
+	}, "", func(h *history) {
+		h.write("certs/cert=sick lb/conf lb/sub/extra web/conf /cfg/templates/web/edition", 30*time.Second)
+		h.rollOut("certs/cert", certsPrefix, "1,2,all")
+	})
+}
+
+func TestG14_HostWithAPartOfAWriteDoesNotStopItsRepair(t *testing.T) {
+	withStory(t, []role{
+		{name: "web", size: 4, reads: topPrefix, programs: []*program{programOf("mirror of all roles' files", "1,+2", "")}},
+		{name: "lb", size: 2, programs: []*program{programOf("template", "1,+2", "check")}},
+	}, "", func(h *history) {
+		h.writeAndWait("certs/cert lb/conf web/conf=typo")
+		h.pass(10*time.Second, nil)
+		h.writeAndWait("web/conf")
+	})
+}
+
+func TestG13_RolloutFlipsASwitchAwayFromAValueThatItChanges(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{programOf("template with a switch", "1,all", "")}}},
+		"", func(h *history) { h.rollOut("web/conf web/old web/sub/extra", appsPrefix, "1,all") })
+}
+
+func TestG13_ServiceOfARestartingAgentIsNotGone(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{
+		programOf("mirror of the shared certificate", "1,all", "rollback service"),
+	}}}, "", func(h *history) {
+		h.befall(agentRestart, "web1", 5*tick, 5*tick)
+		h.rollOut("certs/key", topPrefix, "1,all")
+	})
+}
+
+func TestG17_ReloadAfterARolloutWentBackFollowsACheck(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{
+		programOf("mirror of the role's files", "", "check lock rollback"),
+		programOf("mirror of the shared certificate", "", "check probe lock rollback"),
+	}}}, "", func(h *history) { h.rollOut("web/conf certs/cert=sick", topPrefix, "all") })
+}
