@@ -75,7 +75,9 @@ func newHost(t *testing.T, invited string) *testHost {
 	Hold, LookInterval = 100*time.Millisecond, time.Second
 	unit.Files, Grace, readTrial = h.dir, 0, h.verdict
 	must(t, os.WriteFile(h.dir+"/systemctl", []byte(fakeSystemctl), 0o700))
-	t.Setenv("PATH", h.dir+":"+os.Getenv("PATH"))
+	programs := t.TempDir() // a new name in a directory of PATH counts as installed software, and h.dir gets many
+	must(t, os.WriteFile(programs+"/systemctl", []byte("#!/bin/sh\nexec '"+h.dir+"/systemctl' \"$@\"\n"), 0o700))
+	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
 
 	h.cfg.File, h.cfg.Network, h.cfg.Admins = h.dir+"/syncagent.yaml", network.String(), []string{record.KeyOf(key("admin")).String()}
 	must(t, config.Write(h.cfg.File, h.cfg))
