@@ -27,6 +27,9 @@ const defaultMaxValue = 64 << 20
 // wrote.
 func (s *Store) LimitValues(bytes int64) { s.maxValue.Store(bytes) }
 
+// ValueLimit returns the size that LimitValues has set.
+func (s *Store) ValueLimit() int64 { return s.maxValue.Load() }
+
 // Upload reads a value to its end and stores its chunks, for writes of this path. The caller has to close the result.
 // Errors: ErrTooLarge, ErrDiskFull, and those of r.
 func (s *Store) Upload(ctx context.Context, path string, r io.Reader) (*Upload, error) {

@@ -13,6 +13,9 @@ import (
 
 // The store in memory is always complete, and has no renewals, rollouts, revocations or erasures.
 
+// ValueLimit implements kv.Store.
+func (*Store) ValueLimit() int64 { return 0 }
+
 // Unsynced implements kv.Store.
 func (*Store) Unsynced() bool { return false }
 

@@ -7,7 +7,9 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/agent/convert"
+	"syncagent/internal/record"
 )
 
 // Rehearsal is what the import of a directory would do.
@@ -36,11 +38,40 @@ func Rehearse(ctx context.Context, s Session, prefix string, o Options, files co
 	}
 	i.printModes()
 	i.noteRemarks()
+	tooLarge, err := i.findTooLarge(ctx, files, r.paths)
+	if err != nil {
+		return Rehearsal{}, err
+	}
 	refusal := cmp.Or(i.held, i.refusal())
+	if refusal == nil && tooLarge.Count > 0 {
+		refusal = api.Errorf("held", "these files are larger than limits.value of the agent: %s", tooLarge).WithHint("exclude them, or raise that limit")
+	}
 	if refusal == nil && i.report.Skipped > 0 {
 		refusal = api.Errorf("held", "the import would leave out %s", api.Counted(i.report.Skipped, "file")).WithHint("%s", i.whyLeftOut())
 	}
 	return Rehearsal{i.report, r.paths, refusal}, nil
+}
+
+// findTooLarge returns the files for some paths that the agent would not take. An agent of 0.9.0 does not tell its limit.
+func (i *Importer) findTooLarge(ctx context.Context, files convert.Dir, paths []string) (found batch.Named, err error) {
+	var agent *apiv1.ClockResponse
+	for _, path := range paths {
+		name := record.Relative(i.prefix, path)
+		info, missing := files.Lstat(name) // then the path is to be deleted
+		if missing != nil || !info.Mode().IsRegular() || info.Size() <= record.MaxInlineValue {
+			continue
+		}
+		if agent == nil {
+			agent, err = call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{path}})
+			if err != nil {
+				return found, err
+			}
+		}
+		if limit := agent.GetValueLimit(); limit > 0 && info.Size() > limit {
+			found.Add(name)
+		}
+	}
+	return found, nil
 }
 
 // recorder is the Writer and the Differ of a rehearsal.

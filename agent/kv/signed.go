@@ -38,7 +38,7 @@ func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockReque
 	if err != nil {
 		return nil, err
 	}
-	answer := &apiv1.ClockResponse{Hlc: hlc.String(), Network: s.Network.String(), SignsFor: s.signsFor(ctx)}
+	answer := &apiv1.ClockResponse{Hlc: hlc.String(), Network: s.Network.String(), SignsFor: s.signsFor(ctx), ValueLimit: s.Store.ValueLimit()}
 	withStates := r.Header().Get(api.ModesHeader) != ""
 	switch {
 	case r.Msg.GetPermit() != nil:

@@ -21,6 +21,7 @@ type Store interface {
 	HLCFor(paths []string) (record.HLC, error)
 	ModesOf(ctx context.Context, paths []string) ([]filemode.Before, error)
 	Upload(ctx context.Context, path string, r io.Reader) (*crdtstore.Upload, error)
+	ValueLimit() int64
 	Reuse(i *crdtstore.Item) (*crdtstore.Upload, error)
 	Content(i *crdtstore.Item) io.ReadCloser
 

@@ -2970,7 +2970,9 @@ type ClockResponse struct {
 	SignsFor string `protobuf:"bytes,4,opt,name=signs_for,json=signsFor,proto3" json:"signs_for,omitempty"`
 	// One for each path, if the request has the header Syncagent-Modes, and a permit or check_rights. The call then never fails with
 	// mode_unknown. Empty: the agent's release does not say.
-	PathModes     []*PathMode `protobuf:"bytes,5,rep,name=path_modes,json=pathModes,proto3" json:"path_modes,omitempty"`
+	PathModes []*PathMode `protobuf:"bytes,5,rep,name=path_modes,json=pathModes,proto3" json:"path_modes,omitempty"`
+	// The bytes of the largest value that this agent takes: limits.value. 0: its release does not say.
+	ValueLimit    int64 `protobuf:"varint,6,opt,name=value_limit,json=valueLimit,proto3" json:"value_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3038,6 +3040,13 @@ func (x *ClockResponse) GetPathModes() []*PathMode {
 		return x.PathModes
 	}
 	return nil
+}
+
+func (x *ClockResponse) GetValueLimit() int64 {
+	if x != nil {
+		return x.ValueLimit
+	}
+	return 0
 }
 
 // PathMode is the mode that a put to a path would keep.
@@ -14882,14 +14891,16 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fClockRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x122\n" +
 	"\x06permit\x18\x02 \x01(\v2\x1a.syncagent.v1.UploadPermitR\x06permit\x12!\n" +
-	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"\xa5\x01\n" +
+	"\fcheck_rights\x18\x03 \x01(\bR\vcheckRights\"\xc6\x01\n" +
 	"\rClockResponse\x12\x10\n" +
 	"\x03hlc\x18\x01 \x01(\tR\x03hlc\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x14\n" +
 	"\x05modes\x18\x03 \x03(\rR\x05modes\x12\x1b\n" +
 	"\tsigns_for\x18\x04 \x01(\tR\bsignsFor\x125\n" +
 	"\n" +
-	"path_modes\x18\x05 \x03(\v2\x16.syncagent.v1.PathModeR\tpathModes\"\xd8\x01\n" +
+	"path_modes\x18\x05 \x03(\v2\x16.syncagent.v1.PathModeR\tpathModes\x12\x1f\n" +
+	"\vvalue_limit\x18\x06 \x01(\x03R\n" +
+	"valueLimit\"\xd8\x01\n" +
 	"\bPathMode\x122\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1c.syncagent.v1.PathMode.StateR\x05state\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x18\n" +

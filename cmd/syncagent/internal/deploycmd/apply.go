@@ -215,8 +215,8 @@ func (d *deploy) putServices(ctx context.Context) error {
 }
 
 // putValues imports directories, and only then waits for them: the files of one may need those of another. A refusal does not end the
-// run where judgedAgain reports that other commands are about to judge the prefix.
-func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(prefix string) bool) error {
+// run where judgedAgain reports that other commands are about to judge a changed path.
+func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(path string) bool) error {
 	writers, imports := make([]*writer.Writer, len(all)), make([]*importer.Importer, len(all))
 	for n, v := range all {
 		w, err := writer.New(ctx, d.env, d.options.write)
@@ -236,7 +236,7 @@ func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(p
 	}
 	for n, v := range all {
 		err := d.report.values[v.directory].awaited(writers[n].AwaitImport(ctx, imports[n]))
-		if api.CodeOf(err) == api.CodeReplicas && judgedAgain(v.Prefix) {
+		if api.CodeOf(err) == api.CodeReplicas && slices.ContainsFunc(v.Paths, judgedAgain) {
 			d.env.Note("%s is not in force yet; its services change next, and then the hosts are asked again", v.Prefix)
 		} else if err != nil {
 			return err
@@ -255,7 +255,7 @@ func (d *deploy) copyValues(ctx context.Context, v values, w *writer.Writer, i *
 	}
 	defer files.Close() //nolint:errcheck // read only
 	err = i.Copy(ctx, importer.Directory(files, false))
-	if err != nil || w.Written > 0 {
+	if err != nil || w.Written > 0 || v.differ() { // Finish fails if a file was left out, which may have been the only change
 		err = i.Finish(err)
 	}
 	line := d.report.values[v.directory]

@@ -79,7 +79,7 @@ func TestEachCommitTakesOneApply(t *testing.T) {
 	r.write("app/conf", "typo")
 	r.expect("plan", cli.ExitDiffers, `^  \+typo$`, "would reload: a b$")
 	services, _ := os.ReadFile(filepath.Join(r.top, "repo/services.yaml"))
-	r.write("services.yaml", string(services)+"# a comment")
+	r.write("services.yaml", strings.Replace(string(services), "echo >>", "echo again >>", 1)) // the check stays
 	r.expect("apply", cli.ExitReplicas, "^policy .* unchanged", "^values .* not in force", "^services .* not applied")
 	r.expect("apply", cli.ExitReplicas, "^values .* not in force")
 	r.allHave("one")
@@ -110,4 +110,16 @@ func TestEachCommitTakesOneApply(t *testing.T) {
 	r.expect("apply", cli.ExitOK)
 	r.expect("plan", cli.ExitOK)
 	r.allHave("three")
+}
+
+func TestApplyWaitsForAHostThatJoinsAGroup(t *testing.T) {
+	testkit.Slow(t)
+	r := newRepository(t)
+	r.commit("@app", "one", "one")
+	r.write("policy.txt", r.policy+"group @app a\n@app /syncagent/services read")
+	r.expect("apply", cli.ExitOK)
+	r.commit("@app", "one", "one")
+	r.expect("plan", cli.ExitDiffers, "would reload: b$")
+	r.expect("apply", cli.ExitOK)
+	r.allHave("one")
 }

@@ -21,6 +21,7 @@ type ApplyOptions struct {
 	merge     bool // only of apply and edit
 	Overwrite bool // only of apply
 	DryRun    bool // only of apply
+	strict    bool // see change.strict
 }
 
 // AddFlags adds the flags that the commands with these options share.
@@ -80,7 +81,7 @@ func applyFile(ctx context.Context, env *cli.Env, file policyFile, o ApplyOption
 // fromFile is the edit that replaces the text in force by a file.
 func (p *change) fromFile(ctx context.Context, env *cli.Env, file policyFile, o ApplyOptions) ([]byte, error) {
 	name, text := file.name, file.text
-	p.merge = mergeComplete
+	p.merge, p.strict = mergeComplete, o.strict
 	if o.merge {
 		p.merge = mergeAll
 	}

@@ -43,6 +43,7 @@ type change struct {
 	fresh      bool // the text has no parent: it comes with a handover, and goes back to an earlier one
 
 	// Only for a written file.
+	strict    bool             // it must not have a new name that nobody has, even in a network without invitations
 	shortened map[string]bool  // the full names for which it has short ones
 	completed []byte           // its text with full names, and with the lines that it must not leave out
 	closed    []acl.Invitation // that are retired, because a host that it revokes could return by them

@@ -21,9 +21,9 @@ import (
 // nobody at all. Otherwise anybody with an invitation could take over the rights of a name by joining under it.
 
 // resolveNames returns a written text with full names in place of short ones. It refuses a new name that fits no host, or several.
-// Only invited hosts have short names. A text without them may have rules for a name that an admin admits later.
+// Only invited hosts have short names. Outside of a Plan, a text without them may have rules for a name that an admin admits later.
 func (p *change) resolveNames(ctx context.Context, env *cli.Env, name string, text []byte, file *acl.File) ([]byte, error) {
-	if p.now == nil || len(file.Invitations())+len(p.now.All.PlainNames()) == 0 {
+	if p.now == nil || (!p.strict && len(file.Invitations())+len(p.now.All.PlainNames()) == 0) {
 		return text, nil
 	}
 	inForce := p.now.File.Mentions()

@@ -42,6 +42,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, wit
 	if err != nil {
 		return nil, err
 	}
+	o.strict = true
 	plan := &Plan{file: file, options: o}
 	plan.change, err = rehearse(ctx, env, file, o, true, func(ctx context.Context, p *change) error {
 		guard := guardWithoutValues(env, o.Loss)

@@ -110,8 +110,7 @@ func (p *Plan) add(group string, e edit) {
 	default:
 		c.Verb, c.Service = "change", e.next.String()
 	}
-	judges := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s.Name == "check" || s.Name == "probe" })
-	if e.old != nil && (judges || e.changesFiles()) {
+	if e.changesVerdict() {
 		p.replaced = append(p.replaced, e.old)
 	}
 	listed := slices.ContainsFunc(p.Changes, func(other Change) bool { // hosts that run different files have edits in common
@@ -156,6 +155,19 @@ func (e edit) changesFiles() bool {
 	return slices.ContainsFunc(e.differences(), func(d spec.Difference) bool { return !d.Quiet })
 }
 
+// changesVerdict reports whether an edit may end the refusal of a value. Another on_change does not help a value past the same check.
+func (e edit) changesVerdict() bool {
+	return e.old != nil && slices.ContainsFunc(e.differences(), func(d spec.Difference) bool {
+		switch d.Key {
+		case "check", "check_in_place", "probe":
+			return true
+		case "on_change":
+			return len(e.old.AsMirror().Check) == 0
+		}
+		return !d.Quiet
+	})
+}
+
 // reloads reports whether the trial of an edit runs the command of its service.
 func (e edit) reloads() bool {
 	if e.next == nil {
@@ -198,10 +210,10 @@ func reloads(running runningFiles, policy *cli.Policy, file *services.File) (nam
 	return names
 }
 
-// Replaces reports whether the file removes a running service that uses values below a prefix, or changes how it judges them.
+// Replaces reports whether the file removes a running service that uses a path, or changes how it judges its value.
 // The plan may be nil.
-func (p *Plan) Replaces(prefix string) bool {
-	return p != nil && slices.ContainsFunc(p.replaced, func(d *services.Definition) bool { return uses(d, prefix) })
+func (p *Plan) Replaces(path string) bool {
+	return p != nil && slices.ContainsFunc(p.replaced, func(d *services.Definition) bool { return uses(d, path) })
 }
 
 // uses reports whether a service may read values below a prefix, on any host.

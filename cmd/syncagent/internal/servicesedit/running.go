@@ -49,8 +49,14 @@ func (r *runningFiles) ask(ctx context.Context, env *cli.Env, group string, file
 		env.Warn("cannot tell which services file the hosts of %s run, so the plan may be incomplete: %v", group, err)
 		r.faulty = true
 	}
+	inGroup := map[string]bool{} // other hosts have no use for its file, even if they follow
+	for _, h := range r.hosts {
+		inGroup[h.Key.String()] = slices.Contains(h.Groups, group)
+	}
 	for _, h := range answer.GetHosts() {
-		r.apart[h.GetPeerId()] = h.GetUnmirrored() && r.known[h.GetPeerId()] == nil
+		if inGroup[h.GetPeerId()] {
+			r.apart[h.GetPeerId()] = h.GetUnmirrored() && r.known[h.GetPeerId()] == nil
+		}
 		if last && !h.GetUnmirrored() && h.GetStage() >= apiv1.Stage_STAGE_STORED && h.GetError() != "" {
 			r.faulty = true
 			r.refused = r.refused || h.GetStage() < apiv1.Stage_STAGE_MIRRORED

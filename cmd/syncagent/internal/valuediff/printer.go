@@ -42,6 +42,8 @@ type Printer struct {
 	reveal bool
 	show   func(*Difference) // nil: it prints
 	secret bool              // all values count as private
+
+	hidesKeys bool // so does a public value that has a private key
 }
 
 // Printer returns a Printer with these options.
@@ -55,7 +57,7 @@ func (p Printer) Hiding(secret bool) Printer {
 
 // Print prints the difference between two sides, and reports whether there is one.
 func (p Printer) Print(path string, before, after Side) bool {
-	after.Secret = after.Secret || p.secret
+	after.Secret = after.Secret || p.secret || (p.hidesKeys && (filemode.HasKey(before.text) || filemode.HasKey(after.text)))
 	d := Compare(path, before, after, p.reveal)
 	switch {
 	case d == nil:
@@ -139,9 +141,10 @@ func (o *Options) Differ(env *cli.Env) importer.Differ {
 	return differ{o.Printer(env)}
 }
 
-// DifferTo returns an importer.Differ that gives each difference to show, and never has the lines of a private value.
+// DifferTo returns an importer.Differ that gives each difference to show, and never has the lines of a private value, or of one
+// with a private key.
 func DifferTo(env *cli.Env, show func(*Difference)) importer.Differ {
-	return differ{Printer{env: env, show: show}}
+	return differ{Printer{env: env, show: show, hidesKeys: true}}
 }
 
 type differ struct{ printer Printer }
