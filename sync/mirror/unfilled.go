@@ -40,7 +40,7 @@ func (s *session) staysRootless() bool {
 		s.o.OnValue()
 		return true
 	}
-	return named && errors.Is(err, fs.ErrNotExist) && s.o.Mode != ModePush // a mirror that only publishes gets no value
+	return named && errors.Is(err, fs.ErrNotExist)
 }
 
 // awaitValue is follow for a rootless session. It ends when the source changes, or something appears at the path.

@@ -46,6 +46,28 @@ func TestUndecidedMirrorMakesItsDirectoryOnlyForValuesBelowThePrefix(t *testing.
 	}
 }
 
+func TestUndecidedPublisherLeavesThePlaceToTheApplication(t *testing.T) {
+	t.Parallel()
+	for _, isFile := range []bool{false, true} {
+		b := valuelessBench(t)
+		var called atomic.Bool
+		b.opt.OnValue, b.opt.Mode = func() { called.Store(true) }, ModePush
+		m := b.run()
+		eventually(t, "ok", func() bool { return m.Status().State == StateOK })
+		if b.hasRoot() {
+			t.Fatal("it has made a directory")
+		}
+		if isFile {
+			must(t, os.WriteFile(b.dir, []byte("1"), 0o600))
+			eventually(t, "a single file", called.Load)
+			continue
+		}
+		must(t, os.Mkdir(b.dir, 0o755))
+		b.write("a", "1")
+		eventually(t, "a published file", func() bool { return m.Status().Files == 1 })
+	}
+}
+
 func TestEndedMirrorRemovesOnlyADirectoryThatItNeverFilled(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
