@@ -3,6 +3,9 @@ package config
 import (
 	"reflect"
 
+	"syncagent/agent/api"
+	"syncagent/internal/usertext"
+	"syncagent/internal/yamlscan"
 	"syncagent/sync/spec"
 )
 
@@ -26,6 +29,10 @@ type serviceFile struct {
 
 // ParseService reads the file of a service. Together with an error, it returns what it could read; Entry may be nil then.
 func ParseService(file string, text []byte) (Service, error) {
+	text = usertext.Clean(text)
+	if err := yamlscan.CheckText(text); err != nil {
+		return Service{}, api.Errorf(api.CodeBadConfig, "%s: %w", file, err)
+	}
 	var f serviceFile
 	r := newReader()
 	r.value(r.document(text), setting{value: reflect.ValueOf(&f).Elem()})

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,9 +33,8 @@ func (s *Service) envFile() string { return filepath.Join(Files, s.Kind+"-"+s.Na
 // Convert stores all services as YAML that have a .env file, and returns them. It restarts none. A file that it cannot convert stays.
 func Convert(ctx context.Context) (converted []Service, err error) {
 	return convertEach(Files+"/*.env", func(now Stored) error {
-		if now.needsEnvFile(ctx) {
-			return fmt.Errorf("this host has its own copy of the unit, which cannot start without that file: "+
-				"write `EnvironmentFile=-` in place of `EnvironmentFile=` there, or run: systemctl revert %s", shell.Quote(now.Unit()))
+		if err := now.needsEnvFile(ctx); err != nil {
+			return err
 		}
 		text, err := os.ReadFile(now.envFile())
 		if err != nil {
@@ -71,18 +71,42 @@ func convertEach(pattern string, convert func(Stored) error) (converted []Servic
 	return converted, err
 }
 
-// needsEnvFile reports whether the unit cannot start without its .env file, as an operator's copy of the unit of 0.9.0.
-func (s *Service) needsEnvFile(ctx context.Context) bool {
-	shown, _ := systemd.Ctl(ctx, "show", "--property=EnvironmentFiles", s.Unit()) // without an answer, the packaged unit counts
-	return strings.Contains(shown, s.envFile()+" (ignore_errors=no)")
+// needsEnvFile returns why the unit, as an operator has changed it, works only with its .env file; nil if it works without.
+func (s *Service) needsEnvFile(ctx context.Context) error {
+	const properties = "EnvironmentFiles,ExecCondition,ExecStartPre,ExecStart,ExecStartPost,ExecReload,ExecStop,ExecStopPost"
+	shown, _ := systemd.Ctl(ctx, "show", "--property="+properties, s.Unit()) // without an answer, the packaged unit counts
+	if strings.Contains(shown, s.envFile()+" (ignore_errors=no)") {
+		return fmt.Errorf("this host has its own copy of the unit, which cannot start without that file: "+
+			"copy the packaged unit again, or run: systemctl revert %s", shell.Quote(s.Unit()))
+	}
+	from, to := arguments[s.Kind][0], arguments[s.Kind][1]
+	passed := regexp.MustCompile(`\$\{?` + from + `\}? \$\{?` + to + `\b`)
+	read := regexp.MustCompile(`\$\{?(` + from + `|` + to + `)\b`)
+	for line := range strings.Lines(shown) {
+		key, command, _ := strings.Cut(strings.TrimSpace(line), "=")
+		if key == "ExecStart" {
+			if !passed.MatchString(command) && s.File() == s.envFile() { // with other arguments, it would not read the YAML
+				return fmt.Errorf("ExecStart= of the unit takes its settings from that file: "+
+					"give it the arguments ${%s} ${%s} with: systemctl edit %s", from, to, shell.Quote(s.Unit()))
+			}
+			command = passed.ReplaceAllString(command, "")
+		}
+		if variable := read.FindStringSubmatch(command); variable != nil {
+			return fmt.Errorf("%s= of the unit takes $%s from that file: write the path in its place with: systemctl edit %s",
+				key, variable[1], shell.Quote(s.Unit()))
+		}
+	}
+	return nil
+}
+
+func isPaused(e spec.Entry) bool {
+	return slices.ContainsFunc(spec.Settings(e), func(s spec.Setting) bool { return s.Key == "paused" && s.Text() != "" })
 }
 
 // writeEnv stores the service as a .env file. That is in force as soon as it exists.
 func (s *Service) writeEnv(settings config.Service) error {
-	for _, setting := range spec.Settings(settings.Entry) {
-		if setting.Key == "paused" && setting.Text() != "" {
-			return errors.New("a .env file cannot say that the service is paused")
-		}
+	if isPaused(settings.Entry) {
+		return errors.New("a .env file cannot say that the service is paused")
 	}
 	all := s.otherVariables()
 	maps.Copy(all, s.variablesOf(settings))

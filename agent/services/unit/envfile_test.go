@@ -185,6 +185,62 @@ func TestOwnCopyOfTheUnitKeepsGettingItsFile(t *testing.T) {
 	}
 }
 
+func TestDropInThatReadsTheFileKeepsIt(t *testing.T) {
+	const start = "ExecStart={ path=/usr/bin/syncagent ; argv[]=/usr/bin/syncagent mirror "
+	const packaged = start + "${PREFIX} ${DIR} --socket /s ; ignore_errors=no }\n"
+	for shown, says := range map[string]string{
+		packaged + "ExecStop={ path=/bin/sh ; argv[]=/bin/sh -c kill $$MAINPID $DIRECTORY ; }\n": "<nil>",
+		start + "--quiet $PREFIX $DIR ; }\n":                                                     "<nil>",
+		packaged + "ExecStartPre={ path=/bin/mkdir ; argv[]=mkdir ${DIR} ; }\n":                  "ExecStartPre= of the unit takes $DIR",
+		start + "${PREFIX} ${DIR} --triggers-dir ${DIR}.d ; }\n":                                 "ExecStart= of the unit takes $DIR",
+		start + "/certs/web /etc/ssl/web ; }\n":                                                  "takes its settings",
+	} {
+		newHost(t)
+		write(t, Files+"/systemctl.out", shown)
+		write(t, web.envFile(), webEnv)
+		_, err := Convert(t.Context())
+		if !strings.Contains(fmt.Sprint(err), says) || (web.File() == web.envFile()) != (err != nil) {
+			t.Errorf("%s: the settings are in %s, and it says %v instead of %q", shown, web.File(), err, says)
+		}
+	}
+}
+
+func TestPauseReplacesAFileThatIsNotConverted(t *testing.T) {
+	newHost(t)
+	write(t, web.envFile(), "PREFIX=/a\nDIR=/srv/a\n")
+	paused, err := config.ParseService("", []byte("mirrors: [{prefix: /a, dir: /srv/a, paused: true}]"))
+	must(t, err)
+	if web.Has(paused) {
+		t.Fatal("the service counts as paused")
+	}
+	must(t, web.Write(t.Context(), paused))
+	if !web.Has(paused) {
+		t.Errorf("%s lacks the pause", web.File())
+	}
+}
+
+func TestFileOfAServiceIsDecodedLikeTheConfiguration(t *testing.T) {
+	const text = "mirrors:\n  - prefix: /a\n    dir: /srv/a\n    on_change: |\n      one\n      two\n"
+	want, err := config.ParseService("", []byte(text))
+	must(t, err)
+	for form, same := range map[string]bool{
+		"\uFEFF" + text:                        true,
+		strings.ReplaceAll(text, "\n", "\r\n"): true,
+		"\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00": true,
+		"# caf\xe9\n" + text:                       true,
+		strings.Replace(text, "one", "caf\xe9", 1): false,
+	} {
+		newHost(t)
+		must(t, makeSettingsDir())
+		write(t, web.yamlFile(), form)
+		now, err := web.Read()
+		must(t, err)
+		if web.Has(want) != same || strings.Contains(fmt.Sprint(now.Fault), "save it as UTF-8") == same {
+			t.Errorf("%q: got %+v, %v", form, now.Settings.Entry, now.Fault)
+		}
+	}
+}
+
 func TestInvalidFileIsListedWithItsFault(t *testing.T) {
 	for text, says := range map[string]string{
 		"mirrors: [{prefix: /a, dir: /srv/a, owenr: x}]":   "[1:37] unknown field",

@@ -136,7 +136,7 @@ func (s *Service) Has(want config.Service) bool {
 		return false
 	}
 	if s.File() == s.envFile() {
-		return maps.Equal(s.variablesOf(now.Settings), s.variablesOf(want))
+		return !isPaused(want.Entry) && maps.Equal(s.variablesOf(now.Settings), s.variablesOf(want))
 	}
 	return now.Settings.StateDir == want.StateDir && now.Settings.SignOff == want.SignOff && len(spec.Diff(now.Settings.Entry, want.Entry)) == 0
 }
@@ -156,7 +156,7 @@ func (s *Service) Check(settings config.Service) error {
 // Write replaces the settings of the service. A crash leaves the old ones or the new ones. It neither stops nor starts the unit.
 func (s *Service) Write(ctx context.Context, settings config.Service) error {
 	return locked(func() error {
-		if s.needsEnvFile(ctx) {
+		if s.needsEnvFile(ctx) != nil {
 			return s.writeEnv(settings)
 		}
 		return s.writeYAML(settings)
