@@ -28,6 +28,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 		for _, dir := range []string{"nfs/a", "local", "above"} {
 			m := spec.NewMirror()
 			m.Name, m.Prefix, m.Dir = dir, "/p", filepath.Join(top, dir)
+			m.Include = []string{"*"} // so it is a directory, and this set needs no store
 			c.Mirrors = append(c.Mirrors, m)
 		}
 		c.Templates = []config.TemplateConfig{{Name: "template", Source: "/t", FromStore: true, Destination: filepath.Join(top, "above/nfs/t")}}
@@ -66,6 +67,7 @@ func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		top, c, m, answers := t.TempDir(), config.Default(), spec.NewMirror(), make(chan struct{})
 		m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "local"), filepath.Join(top, "nfs")
+		m.Include = []string{"*"} // so it is a directory, and this set needs no store
 		c.DataDir, c.Mirrors = filepath.Join(top, "data"), []config.MirrorConfig{m}
 		if err := errors.Join(os.Mkdir(m.TriggersDir, 0o700),
 			os.WriteFile(filepath.Join(m.TriggersDir, "t"), []byte(`{"path": "/p", "command": "true"}`), 0o600)); err != nil {

@@ -49,6 +49,9 @@ func EndClaim(stateDir, source, target string) error {
 	}
 	now := j.Summary()
 	head, file := now.Header, statedir.FileOf(journalPath, now.Header.Dir, filepath.Base(target))
+	if state := statedir.Of(fsys.OS{}, journalPath); head.ID == "" && state.HasFlag(flagAwaited) {
+		return state.SetFlag(flagAwaited, false)
+	}
 	if head.ID == "" {
 		return nil
 	}

@@ -21,7 +21,8 @@ func (s *session) begin(first bool) error {
 		return err
 	}
 	n := journal.Record{Mirror: &h}
-	if s.guarded && s.j.Summary().Fill == journal.Filled {
+	awaited := s.state.HasFlag(flagAwaited)
+	if s.guarded && s.j.Summary().Fill == journal.Filled && !awaited {
 		n.Fill = new(journal.FirstFill)
 	}
 	if err := s.adoptFiles(&n, first); err != nil {
@@ -30,7 +31,10 @@ func (s *session) begin(first bool) error {
 	if s.dir.root.HadMarker {
 		s.o.Log.Warn("the mirror has lost its journal and compares what is in the directory", "dir", s.o.Dir, "files", len(n.Base))
 	}
-	return s.j.Append(n)
+	if err := s.j.Append(n); err != nil || !awaited {
+		return err
+	}
+	return s.state.SetFlag(flagAwaited, false)
 }
 
 // adoptFiles adds the files in the directory to the first line of the journal, and the live generation if the mirror swapped.

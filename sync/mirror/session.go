@@ -106,7 +106,10 @@ func (m *Mirror) open(ctx context.Context, j *journal.Journal, use purpose) (s *
 	if s.staysRootless() {
 		s.rootless = true
 		s.dir.attach(nil, s.owner.numbers(), m.verified)
-		return s, cursor, nil
+		if _, isValue := s.desired.Refused[""]; isValue {
+			return s, cursor, nil
+		}
+		return s, cursor, s.state.SetFlag(flagAwaited, true)
 	}
 	unused := j.Summary().Header.ID == "" || m.formerPrefix() != "" // for this prefix; openRoot may start over
 	delayed, err := s.delayer.beforeFill(ctx)

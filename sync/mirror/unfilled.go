@@ -23,6 +23,10 @@ import (
 // whatever its name: with a typo in the prefix, it stands in the place of a file.
 const flagUnfilled = ".unfilled"
 
+// flagAwaited says that the mirror has run without a root, because there was no value. That was its first fill, so the first value is
+// a change like any other, and waits for its wave.
+const flagAwaited = ".awaited"
+
 const noteRootless = "nothing is at its path until the first value shows whether that is a directory or a single file"
 
 // Undecided reports whether the mirror may still turn out to be that of a single value.

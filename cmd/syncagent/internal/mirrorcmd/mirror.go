@@ -39,7 +39,7 @@ type mirrorOptions struct {
 	onValue func()       // see mirrors.Setup.OnValue
 }
 
-// onThisHost puts the name of this host in place of {self} in the arguments, and has newMirror do so for the triggers.
+// onThisHost puts the name of this host in place of {self} in the arguments, and has addTriggers do so for the triggers.
 func (f *mirrorOptions) onThisHost(name *hostName, prefix, dir *string) error {
 	if f.literal {
 		return nil
@@ -218,11 +218,19 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 	return startService(env, f.fileFlags, &f.settings, name, from, to, claim{path: m.Status().Dir, directory: !f.kind.Shares(), grows: grows})
 }
 
-// openMirror is newMirror for a prefix or a single value, in a place that is allowed. It sets f.kind.
+// openMirror makes the mirror of a prefix or a single value, in a place that is allowed. It sets f.kind. Faults name triggers that cannot
+// run, beside others that can.
 func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f *mirrorOptions) (m *mirrors.Mirror, faults, err error) {
 	set, s, err := mirrorSettings(env, prefix, dir, *f)
 	if err != nil {
 		return nil, nil, err
+	}
+	faults, err = f.addTriggers(env, set, &s)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := mirrors.New(set, mirrors.Source{Client: client}, s); err != nil { // before the agent is asked, which may be away
+		return nil, nil, api.Errorf("usage", "%w", err)
 	}
 	f.kind, err = kindOf(ctx, client, set, s.StateDir, f)
 	if e := api.ErrorOf(err); e != nil && e.Code == "usage" {
@@ -231,9 +239,10 @@ func openMirror(ctx context.Context, env *cli.Env, client *client.Client, prefix
 	if err != nil {
 		return nil, nil, err
 	}
-	m, faults, err = newMirror(env, client, prefix, dir, *f)
+	set.Name, s.Kind = cmp.Or(f.kind.File, set.Name), f.kind
+	m, err = mirrors.New(set, mirrors.Source{Client: client}, s)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, api.Errorf("usage", "%w", err)
 	}
 	if err := f.checkTarget(env, m.Status().Dir); err != nil {
 		return nil, nil, explainForm(err, f)
@@ -256,8 +265,8 @@ func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *confi
 		return nil, s, cli.ReadFailure("directory", dir, err)
 	}
 	set.SetTarget(target)
-	set.Prefix, set.Name = prefix, cmp.Or(f.kind.File, target)
-	s.Pattern, s.Kind, s.OnValue = f.pattern, f.kind, f.onValue
+	set.Prefix, set.Name = prefix, target
+	s.Pattern, s.OnValue = f.pattern, f.onValue
 	if f.once || f.dryRun {
 		s.WarnOnce = wavesWarner(env, set.Name)
 	}
@@ -270,38 +279,31 @@ func mirrorSettings(env *cli.Env, prefix, dir string, f mirrorOptions) (_ *confi
 	return &set, s, nil
 }
 
-// newMirror makes a mirror of the flags. Faults name triggers that cannot run, beside others that can.
-func newMirror(env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions) (m *mirrors.Mirror, faults, err error) {
-	set, s, err := mirrorSettings(env, prefix, dir, f)
+// addTriggers reads the triggers of a mirror into its setup. Faults name those that cannot run, beside others that can.
+func (f *mirrorOptions) addTriggers(env *cli.Env, set *spec.Mirror, s *mirrors.Setup) (faults, err error) {
+	if set.TriggersDir == "" {
+		return nil, nil
+	}
+	s.Triggers, faults = trigger.Load(set.TriggersDir)
+	if faults != nil && len(s.Triggers) == 0 {
+		return nil, api.Errorf("bad_trigger", "%w", faults)
+	}
+	if faults != nil {
+		s.Unread = faults.Error()
+	}
+	s.Triggers, err = f.self.Triggers(set, s.Triggers)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if set.TriggersDir != "" {
-		s.Triggers, faults = trigger.Load(set.TriggersDir)
-		if faults != nil && len(s.Triggers) == 0 {
-			return nil, nil, api.Errorf("bad_trigger", "%w", faults)
-		}
-		if faults != nil {
-			s.Unread = faults.Error()
-		}
-		s.Triggers, err = f.self.Triggers(set, s.Triggers)
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, t := range s.Triggers { // it may be for another mirror with the same directory
-			if !selfpath.Overlap(prefix, t.Path) {
-				env.Warn("trigger %s never runs here: %s is not mirrored", t.Name, t.Path)
-			}
-		}
-		for _, name := range trigger.LeftOut(set.TriggersDir) {
-			env.Warn("%s is no trigger for the dot in its name: name it NAME or NAME.json", filepath.Join(set.TriggersDir, name))
+	for _, t := range s.Triggers { // it may be for another mirror with the same directory
+		if !selfpath.Overlap(set.Prefix, t.Path) {
+			env.Warn("trigger %s never runs here: %s is not mirrored", t.Name, t.Path)
 		}
 	}
-	m, err = mirrors.New(set, mirrors.Source{Client: client}, s)
-	if err != nil {
-		return nil, nil, api.Errorf("usage", "%w", err)
+	for _, name := range trigger.LeftOut(set.TriggersDir) {
+		env.Warn("%s is no trigger for the dot in its name: name it NAME or NAME.json", filepath.Join(set.TriggersDir, name))
 	}
-	return m, faults, nil
+	return faults, nil
 }
 
 // checkTarget is checkPlace for the directory or the one file of a mirror.
