@@ -46,7 +46,7 @@ func TestUnits(t *testing.T) {
 
 func checkUnit(t *testing.T, unit string) {
 	section, seen := "", map[string]bool{}
-	addsUp := map[string]bool{"SystemCallFilter": true, "ConditionPathExists": true, "ExecReload": true}
+	addsUp := map[string]bool{"SystemCallFilter": true, "ConditionPathExists": true, "ExecReload": true, "Environment": true, "EnvironmentFile": true}
 	for i, line := range strings.Split(read(t, unit), "\n") {
 		switch {
 		case line == "" || line[0] == '#':
