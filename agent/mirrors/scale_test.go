@@ -22,7 +22,8 @@ func TestManyMirrors(t *testing.T) {
 	}
 	text.WriteString("mirrors:\n")
 	for i := range 5000 {
-		fmt.Fprintf(text, "  - {prefix: /hosts/h%d/certs, dir: out/h%d, owner: root, triggers_dir: triggers.d}\n", i, i)
+		// With include it is a directory, and this set needs no store.
+		fmt.Fprintf(text, "  - {prefix: /hosts/h%d/certs, dir: out/h%d, include: ['*'], owner: root, triggers_dir: triggers.d}\n", i, i)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "triggers.d"), 0o700); err != nil {
 		t.Fatal(err)

@@ -46,7 +46,7 @@ var exitCodes = map[api.Code]int{
 	api.CodeReplicas:     ExitReplicas,
 	"partly":             ExitPartly,
 	api.CodeNotArrived:   ExitNotArrived,
-	"differs":            ExitDiffers,
+	"not_applied":        ExitDiffers,
 	"interrupted":        ExitInterrupted,
 	api.CodeBadPath:      ExitUsage,
 	api.CodeBadRequest:   ExitUsage,

@@ -77,7 +77,7 @@ func (c *comparison) verdict(env *cli.Env, differing []string) error {
 		err = api.Errorf(e.Code, "apply would refuse this: %w", e).WithHint("%s", e.Hint)
 		warnings = warnings[1:]
 	case len(differing) > 0:
-		err = api.Errorf("differs", "the fleet differs from %s in: %s", c.name, strings.Join(differing, ", "))
+		err = api.Errorf("not_applied", "the fleet differs from %s in: %s", c.name, strings.Join(differing, ", "))
 	default:
 		env.Note("no differences")
 	}
