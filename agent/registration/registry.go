@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
@@ -42,6 +43,7 @@ type Registry struct {
 
 	mu       sync.Mutex
 	state    *state
+	declared *acl.Policy    // that of the last Declare, or else the first one since the start
 	settled  []value        // as of the last look
 	beats    map[entry]beat // the last one of each heartbeat
 	stopping bool           // the host shuts down, so heartbeats are withdrawn
@@ -61,7 +63,7 @@ func New(configured []spec.Registration, o Options) *Registry {
 	if err != nil {
 		o.Log.Warn("the record of the registrations is lost: pauses end, and values of removed entries stay", "error", err)
 	}
-	r := &Registry{o: o, changed: pause.NewSignal(), state: s, beats: map[entry]beat{}}
+	r := &Registry{o: o, changed: pause.NewSignal(), state: s, declared: o.Store.Policy(), beats: map[entry]beat{}}
 	r.configured.Store(&configured)
 	r.status.Store(new([]*apiv1.Registration))
 	return r
@@ -117,6 +119,7 @@ func (r *Registry) Declare(ctx context.Context, messages []*apiv1.RegistrationEn
 		}
 		return all, nil
 	}
+	r.declared = r.o.Store.Policy()
 	if !slices.Equal(entries, r.state.OfGroups) {
 		r.state.OfGroups = entries
 		_ = r.settle(ctx) // the alarms have it
@@ -207,6 +210,7 @@ func (r *Registry) choose(names []string) ([]entry, error) {
 
 // settle makes the store agree with the entries, except for renewals. It returns what has kept a value from going, or the state from the disk.
 func (r *Registry) settle(ctx context.Context) (failed error) {
+	r.declared = cmp.Or(r.declared, r.o.Store.Policy())
 	values := r.values(r.state.OfGroups)
 	var status []*apiv1.Registration
 	var paused []entry
@@ -305,6 +309,11 @@ func (r *Registry) stored(path string) (own *crdtstore.Item, marked bool, err er
 
 // write stores a value. A TTL of zero means none.
 func (r *Registry) write(ctx context.Context, v value, ttl time.Duration) error {
+	if v.ofGroups && r.declared.LosesPlace(r.o.Self, r.o.Store.Policy()) { // the admin's command may just have deleted the value
+		if stored, _, _ := r.stored(v.path); stored == nil {
+			return errors.New("this host has left a group, and its services have not followed yet: see `systemctl status syncagent-services`")
+		}
+	}
 	if err := r.state.note(v.path, v.Name); err != nil {
 		return err
 	}

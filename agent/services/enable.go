@@ -124,8 +124,12 @@ func Disable(ctx context.Context, env *Env) error {
 		}
 	}
 	_ = declare(ctx, env, nil) // nobody would probe or ever remove them; an empty list has no error
-	env.Log.Note("this host no longer follows the services of its groups; those that it has keep running, and its registrations end")
-	return unit.ReportEnd(ctx, env.Agent, followerUnit, publishedDir())
+	env.Log.Note("this host no longer follows the services of its groups; those that it has keep running")
+	err = unit.ReportEnd(ctx, env.Agent, followerUnit, publishedDir())
+	if err != nil {
+		env.Log.Warn("any registrations of those groups stay, until you repeat this command while the agent runs")
+	}
+	return err
 }
 
 // forgetServices takes back a trial that the follower has not finished, and leaves the units to the operator.

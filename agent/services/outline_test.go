@@ -47,3 +47,23 @@ func TestUnreadableFileIsNotAnEmptyOne(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnAddressStandsForOneInThePathOfARegistration(t *testing.T) {
+	for _, c := range []struct {
+		pattern, path string
+		want          bool
+	}{
+		{"/db/{self}", "/db/web1", true},
+		{"/db/{self}", "/db/web10", false},
+		{"/db/{address}", "/db/10.0.0.1", true},
+		{"/db/{address}", "/db/fd00::1", true},
+		{"/db/{self}/{address}:80", "/db/web1/[fd00::1]:80", true},
+		{"/db/{address}", "/db/pg_hba.conf", false},
+		{"/db/{address}", "/db/ca", false},
+		{"/db/{address}", "/db/10.0.0.1/notes", false},
+	} {
+		if got := (Outline{kind: kindRegistration, from: c.pattern}).isPathOf("web1", c.path); got != c.want {
+			t.Errorf("%s, %s: got %v", c.pattern, c.path, got)
+		}
+	}
+}

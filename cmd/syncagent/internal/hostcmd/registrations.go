@@ -21,10 +21,10 @@ const drainManual = "registrations.md#drain-a-host"
 // Registrations returns the command `syncagent registrations`.
 func Registrations() *cobra.Command {
 	return &cobra.Command{
-		Use:         "registrations",
-		SuggestFor:  []string{"drain", "register", "deregister"},
-		Short:       "Pause or resume the values that this host keeps about itself",
-		Example:     `  # Drain this host for maintenance
+		Use:        "registrations",
+		SuggestFor: []string{"drain", "register", "deregister"},
+		Short:      "Pause or resume the values that this host keeps about itself",
+		Example: `  # Drain this host for maintenance
   syncagent registrations pause
   syncagent registrations resume`,
 		Annotations: cli.Manual(drainManual),

@@ -2,14 +2,16 @@ package policyedit
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/record"
+	"syncagent/internal/pause"
 	"syncagent/internal/shell"
 )
 
@@ -36,23 +38,25 @@ func (p *change) noteUnregistered(env *cli.Env, e *effect) {
 	}
 }
 
-// noteLostRegistration takes the values of a registration of the services file that these hosts lose. One that runs deletes its own.
-func (p *change) noteLostRegistration(ctx context.Context, env *cli.Env, lost services.Outline, hosts []string) error {
+// noteLostRegistration takes the values of a registration of the services file that these hosts lose. That includes those of hosts that
+// seem to run: one may have died a moment ago.
+func (p *change) noteLostRegistration(ctx context.Context, env *cli.Env, lost services.Outline, hosts []string) {
 	if !lost.IsRegistration() || p.dryRun {
-		return nil
+		return
 	}
-	isOffline := offlineKeys(ctx, env)
-	offline := map[record.PublicKey]string{}
+	names := map[string]string{}
 	for _, name := range hosts {
-		if key, known := p.now.All.KeyOf(name); known && isOffline(key) {
-			offline[key] = name
+		if key, known := p.now.All.KeyOf(name); known {
+			names[key.String()] = name
 		}
 	}
-	authors, err := lost.Registered(ctx, env.Services(), offline)
+	authors, err := lost.Registered(ctx, env.Services(), names)
+	if err != nil {
+		p.risks = append(p.risks, fmt.Sprintf("the values of the %s may stay, since they cannot be listed: %s", lost, api.ErrorOf(err).Message))
+	}
 	for path, author := range authors {
 		p.leftovers.add(path, author)
 	}
-	return err
 }
 
 func (l *leftovers) add(path string, authors ...string) {
@@ -62,8 +66,21 @@ func (l *leftovers) add(path string, authors ...string) {
 	(*l)[path] = append((*l)[path], authors...)
 }
 
-// remove deletes them, once the policy is in force. A value that the successor of a host has written meanwhile stays.
+// ownDeleteWait is how long a host that runs may need to delete a registration that it has lost.
+const ownDeleteWait = 15 * time.Second
+
+// remove deletes them, once the policy is in force. If the caller may not, it waits for their hosts to do so.
 func (l leftovers) remove(ctx context.Context, env *cli.Env) error {
+	for end := time.Now().Add(ownDeleteWait); ; {
+		err := l.removeOnce(ctx, env)
+		if err == nil || time.Now().After(end) || !pause.For(ctx, time.Second) {
+			return err
+		}
+	}
+}
+
+// removeOnce tries to delete each. A value that the successor of a host has written meanwhile stays.
+func (l leftovers) removeOnce(ctx context.Context, env *cli.Env) error {
 	var staying []string
 	var failed error
 	for _, path := range slices.Sorted(maps.Keys(l)) {
