@@ -120,10 +120,10 @@ func commandCosts(dir string, _ sizes, r results) error {
 	tar := leastCPU(h, func() { check(exec.Command("tar", "-cf", filepath.Join(dir, "gnu.tar"), "-C", files, ".").Run()) })
 	r["export"] = command("export", "/m/flat", filepath.Join(dir, "our.tar")) / tar
 
-	file("services.yaml", `"@hosts": {mirrors: [{prefix: /m/flat, dir: /srv/flat}]}`)
+	textFile(dir, "services.yaml", `"@hosts": {mirrors: [{prefix: /m/flat, dir: /srv/flat}]}`)
 	h.Must("services", "apply", filepath.Join(dir, "services.yaml"))
-	file("policy", h.Must("acl", "show"))
-	deploy := file("deploy.yaml", "policy: policy\nservices: services.yaml\ndirectories: [{dir: files, prefix: /m/flat}]")
+	textFile(dir, "policy", h.Must("acl", "show"))
+	deploy := textFile(dir, "deploy.yaml", "policy: policy\nservices: services.yaml\ndirectories: [{dir: files, prefix: /m/flat}]")
 	r["plan"] = command("plan", deploy) / command("import", files, "/m/flat", "--delete", "--dry-run")
 	return nil
 }
