@@ -18,7 +18,7 @@ const Limit = 30 * time.Second
 const moment = time.Second
 
 // Timer measures the time since some work last made progress. The zero value is idle. It is safe for concurrent use, and Step,
-// Allow and Pause may be called on nil.
+// Allow, Pause and PauseFor may be called on nil.
 type Timer struct {
 	mu      sync.Mutex
 	last    time.Time // of the last progress; in the future while it is allowed time; zero: no work is due
@@ -45,7 +45,7 @@ func (t *Timer) End() {
 // Step notes progress, if work is due.
 func (t *Timer) Step() { t.Allow(0) }
 
-// Allow counts the next d as progress, such as the timeout of a command. The next Step ends that.
+// Allow counts the next d as progress, such as a wait. The next Step ends that.
 func (t *Timer) Allow(d time.Duration) {
 	if t == nil {
 		return
@@ -70,6 +70,17 @@ func (t *Timer) Pause() (resume func()) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.pauses--
+	}
+}
+
+// PauseFor is Pause for d at most, such as the timeout of a command. Unlike Allow, it outlasts the steps that are made meanwhile.
+func (t *Timer) PauseFor(d time.Duration) (resume func()) {
+	end := sync.OnceFunc(t.Pause())
+	limit := time.AfterFunc(d, end)
+	return func() {
+		limit.Stop()
+		t.Step()
+		end()
 	}
 }
 

@@ -220,3 +220,17 @@ func TestG17_ReloadAfterARolloutWentBackFollowsACheck(t *testing.T) {
 		programOf("mirror of the shared certificate", "", "check probe lock rollback"),
 	}}}, "", func(h *history) { h.rollOut("web/conf certs/cert=sick", topPrefix, "all") })
 }
+
+func TestG14_TemplateWithASlowCheckIsTryingTheNextWriteToo(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("stored template with editions", "1,all", "check rollback"),
+	}}}, "", func(h *history) {
+		change := h.changeOf("/cfg/templates/web/edition=crash")
+		w := change["/cfg/templates/web/edition"]
+		w.slows, w.delay = checkCommand, 75*time.Second
+		h.perform(&deploy{change: change, way: "batch"})
+		h.pass(8*time.Second, nil)
+		h.write("web/conf", 80*time.Second)
+		h.write("/cfg/templates/web/edition", 0)
+	})
+}

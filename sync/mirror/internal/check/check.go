@@ -48,8 +48,7 @@ type Job struct {
 
 // run calls Runner. A command within its timeout counts as progress.
 func (j *Job) run(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
-	j.Work.Allow(c.Timeout)
-	defer j.Work.Step()
+	defer j.Work.PauseFor(c.Timeout)()
 	return j.Runner(ctx, c, stdin, env)
 }
 
