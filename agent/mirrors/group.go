@@ -205,6 +205,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	if err != nil {
 		return nil, err
 	}
+	one.definer.setNames(s.hostNames)
 	one.closed, one.hung, one.gate = closed, hung, s.waves.newGate(tc.Destination, one.waveSettings())
 	return one, nil
 }

@@ -234,3 +234,15 @@ func TestG14_TemplateWithASlowCheckIsTryingTheNextWriteToo(t *testing.T) {
 		h.write("/cfg/templates/web/edition", 0)
 	})
 }
+
+func TestG14_HostsWithTheirNameInThePrefixOfATemplateShareAStep(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{
+		programOf("stored template with an override", "1,all", "rollback"),
+	}}}, "", func(h *history) {
+		h.writeAndWait("/cfg/templates/web/defaults")
+		turns := h.turnsOf(h.deploys[len(h.deploys)-1], h.book.now())
+		if len(turns) != 3 || turns[2].began >= turns[1].healthy() {
+			h.breach("pace", "the hosts of the last step have not begun together: %v", turns)
+		}
+	})
+}
