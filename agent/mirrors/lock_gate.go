@@ -170,6 +170,9 @@ func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict 
 		return wave.Verdict{Take: true, Step: max(v.Step, 1), Hosts: v.Hosts}
 	}
 	g.locks.Watch(lock.prefix, heldLook)
+	if isFailedCheck(v.Obstacle) { // another mirror of this host may pass its own at any time, see checkedApart
+		v.Again = min(v.Again, time.Second)
+	}
 	return v
 }
 
@@ -182,15 +185,34 @@ func (d decision) withLock(lock lockState) decision {
 }
 
 // checkedApart returns the hosts whose failed check does not stop this mirror: those of its restart lock. Such a check has done no harm,
-// and may have failed only because this host is down and needs the change. A mirror with waves must have a check of its own for that.
-func (g *waveGate) checkedApart() map[wave.ID]bool {
+// and may have failed only because this host is down and needs the change. A mirror with waves must have a check of its own for that, or
+// another mirror of this host with the lock must have passed its check with a write of the change.
+func (g *waveGate) checkedApart(change []mirror.Planned) map[wave.ID]bool {
 	hosts := map[wave.ID]bool{}
-	if g.LockOnly || g.Tests&testsCheck != 0 {
+	if g.LockOnly || g.Tests&testsCheck != 0 || g.claims.wasChecked(g.lockState().prefix, change) {
 		for _, host := range g.lockMates() {
 			hosts[g.place(host)] = true
 		}
 	}
 	return hosts
+}
+
+// checkedWrites are those of the last change that a mirror with a check and a restart lock has passed.
+type checkedWrites struct {
+	lock   string
+	writes writeSet
+}
+
+// noteChecked tells the other gates of the host what the mirror has checked under its lock. That is nothing unless it works, and lacks
+// no value. It is called on the first gate.
+func (g *waveGate) noteChecked(s *state, works bool) {
+	checked := checkedWrites{lock: s.lockState().prefix, writes: writeSet{}}
+	if works && s.status.GetPending() == 0 && checked.lock != "" && g.Tests&testsCheck != 0 {
+		for _, p := range g.memory.get(g.dir).Tried.list() {
+			checked.writes[p.Version.Write.String()] = true
+		}
+	}
+	g.claims.setChecked(g.dir, checked)
 }
 
 // lockMates returns the other hosts of the mirror's restart lock; none if it has no lock. The follower of the services file has all locks.
@@ -204,7 +226,28 @@ func (g *waveGate) lockMates() []record.PublicKey {
 
 // isCheckOf reports whether a blocker is the failed check of one of some hosts.
 func isCheckOf(hosts map[wave.ID]bool, o wave.Blocker) bool {
-	return o.Refused && o.Grounds == progress.FailureCheck && hosts[o.Host]
+	return isFailedCheck(o) && hosts[o.Host]
+}
+
+func isFailedCheck(o wave.Blocker) bool { return o.Refused && o.Grounds == progress.FailureCheck }
+
+// withOwnCheck returns the answer about some writes, given that a mirror with a lock may have gone past the failed check that stops another
+// mirror of this host. The host is trying these writes then. If it named that check, the next host would not wait for its hold.
+func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.Answer {
+	if a.Kind != wave.Waits || !isFailedCheck(a.Obstacle) {
+		return a
+	}
+	asked := writesOf(writes)
+	wentPast := func(m state) bool {
+		isAsked := func(p progress.PathVersion) bool { return asked[p.Version.Write.String()] }
+		checks := m.status.GetRestartLock() != "" && m.gate.Tests&testsCheck != 0
+		return checks && m.runs() && len(m.gate.queued) == 0 && slices.ContainsFunc(m.gate.Tried.list(), isAsked)
+	}
+	isStopped := func(m state) bool { return m.status.GetRestartLock() != "" && isFailedCheck(m.gate.last.blocker) }
+	if slices.ContainsFunc(mirrors, wentPast) && slices.ContainsFunc(mirrors, isStopped) {
+		return wave.Answer{Kind: wave.Tries, Partial: a.Partial}
+	}
+	return a
 }
 
 // withoutCheckRefusal returns the answer of a host, given the hosts of checkedApart. If its own check has failed, or it stays behind

@@ -155,6 +155,7 @@ func (s *Set) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirrors
 	if err == nil {
 		a.Answer, err = s.withRepairs(a, writes, mirrors, asker)
 	}
+	a.Answer = withOwnCheck(a.Answer, writes, mirrors)
 	if a.Kind == wave.Tries && anyWaitsForLock(mirrors) { // a host that tries for too long counts as lost
 		a.Kind, a.Queued, a.For = wave.Waits, true, 0
 	}

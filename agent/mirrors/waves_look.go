@@ -135,7 +135,7 @@ func (g *waveGate) askOthers(ctx context.Context, now time.Time, change string, 
 	g.seeAskers(now)     // a host that has just asked this one was alive, and may have the change
 	g.setPasses(awaited) // a host that has signed that it runs the change need not be asked
 	g.seeRelayed(now)
-	apart := g.checkedApart()
+	apart := g.checkedApart(slices.Concat(awaited, skips))
 	g.turn.Forgive(func(o wave.Blocker) bool { return isCheckOf(apart, o) })
 	ask := func(ids []wave.ID) map[wave.ID]wave.Answer { // the turn chooses the hosts, and may call this several times
 		answers := map[wave.ID]wave.Answer{}

@@ -39,9 +39,10 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		// The decisions reach the mirror through its restart lock, which may still keep a change back.
 		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted())
 
-		// After this mirror has announced a refusal, other hosts wait to hear that it works again. No channel signals that, so poll.
+		// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
+		// may wait for the same (noteChecked). No channel signals that, so poll.
 		var poll <-chan time.Time
-		if g.memory.get(g.dir).Announced != nil {
+		if g.memory.get(g.dir).Announced != nil || (one.ownLock != nil && one.ownLock.Grant() != "") {
 			poll = time.After(time.Second)
 		}
 		select {
@@ -77,6 +78,7 @@ func (g *waveGate) note(s *state) {
 	onlyEditsStay := s.status.GetCause() == alarmcode.CauseEdited && s.status.GetPending() == 0 // only local edits differ from the store
 	works := (s.word() == mirror.StateOK || onlyEditsStay) && s.last.Result.Ended() && !s.failsInPlace()
 	fails := (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing
+	g.noteChecked(s, works)
 	switch {
 	case works:
 		g.announce(false) // takes back the announcement of a refusal, if there was one

@@ -51,13 +51,14 @@ func writesOf(change []mirror.Planned) writeSet {
 
 // claims has those of all gates of a host. It is safe for concurrent use.
 type claims struct {
-	mu     sync.Mutex
-	byGate map[string]claim
+	mu      sync.Mutex
+	byGate  map[string]claim
+	checked map[string]checkedWrites // by gate
 }
 
 // restoreClaims returns those that were held when the agent ended.
 func restoreClaims(memory *waveMemory) *claims {
-	all := &claims{byGate: map[string]claim{}}
+	all := &claims{byGate: map[string]claim{}, checked: map[string]checkedWrites{}}
 	for gate, writes := range memory.get(ofHost).Held {
 		all.byGate[gate] = claim{writes: writes, held: heldByAbsent}
 	}
@@ -70,6 +71,28 @@ func (all *claims) set(gate string, c claim) {
 	defer all.mu.Unlock()
 	c.at = time.Now()
 	all.byGate[gate] = c
+}
+
+// setChecked replaces what the mirror of a gate has checked.
+func (all *claims) setChecked(gate string, c checkedWrites) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.checked[gate] = c
+	if len(c.writes) == 0 {
+		delete(all.checked, gate)
+	}
+}
+
+// wasChecked reports whether a mirror with a lock has passed its check with a write of a change.
+func (all *claims) wasChecked(lock string, change []mirror.Planned) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, c := range all.checked {
+		if c.lock == lock && slices.ContainsFunc(change, func(p mirror.Planned) bool { return c.writes[p.Version.Write.String()] }) {
+			return true
+		}
+	}
+	return false
 }
 
 // stops reports whether a gate has stopped the write of a version.
@@ -122,8 +145,9 @@ func mirrorOf(claim string) string {
 }
 
 // blocking returns the claim of another gate that keeps a gate from taking its change, and a write of that change by which they are
-// linked. Gates are also linked through third ones. A claim that is held comes before one that waits.
-func (all *claims) blocking(gate string) (blocks claim, by string, found bool) {
+// linked. Gates are also linked through third ones. A claim that is held comes before one that waits. One that is
+// only held by the failed check of some hosts does not count: see checkedApart.
+func (all *claims) blocking(gate string, apart map[wave.ID]bool) (blocks claim, by string, found bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	rest, linked := maps.Clone(all.byGate), map[string]string{} // write -> the gate's own write that leads to it
@@ -148,7 +172,7 @@ func (all *claims) blocking(gate string) (blocks claim, by string, found bool) {
 					linked[write] = own
 				}
 			}
-			if !other.ready && blocks.held == "" {
+			if !other.ready && !isCheckOf(apart, other.by) && blocks.held == "" {
 				blocks, by, found = other, own, true
 			}
 		}
@@ -207,7 +231,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 		mine.held, mine.by = own.brief, own.stoppedBy
 	}
 	g.claims.set(g.dir, mine)
-	other, by, blocked := g.claims.blocking(g.dir)
+	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks))
 	switch {
 	case !blocked, v.Held:
 		return own

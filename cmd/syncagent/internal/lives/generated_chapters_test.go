@@ -177,9 +177,13 @@ func (h *history) reviveMember() {
 	if !a.onChange || len(h.shownPaths(a)) == 0 {
 		return
 	}
+	h.takeDown(a)
+	h.perform(&deploy{change: h.drawRewrite(a, nil), way: "batch"})
+}
+
+func (h *history) takeDown(a *app) {
 	h.book.note("%s is down until it loads a new value", a)
 	h.machinery.with(func() { h.machinery.processes[a].needs = len(h.words) })
-	h.perform(&deploy{change: h.drawRewrite(a, nil), way: "batch"})
 }
 
 // deployTogether makes two good changes that overlap: a rollout or a write that waits, and another one beside it.

@@ -235,6 +235,20 @@ func TestG14_TemplateWithASlowCheckIsTryingTheNextWriteToo(t *testing.T) {
 	})
 }
 
+// The check of the first host fails, because a member is down. Each host is that member once, so one of them does not come first.
+func TestG17_MirrorWithoutACheckKeepsNoRepairFromAMemberThatIsDown(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{
+		programOf("template", "1,all", "lock rollback"),
+		programOf("mirror of the role's files", "1,all", "check lock"),
+	}}}, "", func(h *history) {
+		for _, a := range those(h.apps(), func(a *app) bool { return a.check }) {
+			h.takeDown(a)
+			h.write("web/conf", 0)
+			h.requireProgress()
+		}
+	})
+}
+
 func TestG14_HostsWithTheirNameInThePrefixOfATemplateShareAStep(t *testing.T) {
 	withStory(t, []role{{name: "web", size: 3, reads: topPrefix, programs: []*program{
 		programOf("stored template with an override", "1,all", "rollback"),
