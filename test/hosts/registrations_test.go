@@ -7,8 +7,9 @@ import (
 	"syncagent/internal/testkit"
 )
 
-// defaultRoute gives a host the route from which {address} comes, also after a reboot.
+// defaultRoute gives a host the route from which {address} comes, also after a reboot or a lost link.
 const defaultRoute = `printf '[Route]\nDestination=0.0.0.0/0\nScope=link\n' >>/etc/systemd/network/10-host0.network
+systemctl restart systemd-networkd
 ip route replace default dev host0`
 
 const shopDatabase = `echo "listen_addresses = '*'" >/etc/postgresql/15/main/conf.d/listen.conf
