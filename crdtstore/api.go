@@ -76,6 +76,8 @@ type Item struct {
 	Damaged bool
 	// Partial is set for a large value of which a chunk is known to be lost here. Store.Content fails when it gets there.
 	Partial bool
+	// Registration is set for a value that its author keeps about itself: see record.Entry.IsRegistration.
+	Registration bool
 	// Repeats is for callers that keep files of what rollouts change, see package rollout: files of hosts that took the rollout
 	// have this value already. The store never sets it.
 	Repeats bool

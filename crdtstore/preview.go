@@ -23,7 +23,7 @@ type PathChange struct {
 	// Undeleted is the delete or the expired value that wins the path now, if it would no longer be allowed and an older version
 	// would take its place. Otherwise it is nil.
 	Undeleted *record.Version
-	// Revived is set if a version that is void now would win the path.
+	// Revived is set if a version that is void now would win the path. A registration counts only if it replaces an ordinary value.
 	Revived bool
 	// Displaces is set if that version would take the place of a value or a delete.
 	Displaces bool
@@ -90,6 +90,9 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, count bool, fn
 			change.Undeleted = &winner.Version
 		}
 		change.Revived = heir != nil && !now.Allowed(heir) && (heirShows || winner != nil && n.mayBeValue(winner))
+		if change.Revived && n.isRegistration(heir) { // it returns with the right of its host; only an ordinary value is protected from it
+			change.Revived = winner != nil && n.mayBeValue(winner) && !n.isRegistration(winner)
+		}
 		change.Displaces = change.Revived && winner != nil
 		unseen := change.Lost != nil || change.Undeleted != nil || change.Revived // it happens on other hosts, if not here
 		if !unseen && (before == after || change.Now == nil && change.Then == nil) {

@@ -238,6 +238,7 @@ func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
 		Path: c.Path, Version: s.Version, Author: s.Author, Entry: s.Entry, Mode: c.Mode, Expires: c.ExpiresAt(), Size: c.Size,
 		Deleted: c.IsStub || c.Kind == record.KindDelete || c.Expired(n.now),
 	}
+	item.Registration = !item.Deleted && c.IsRegistration()
 	if l, large := c.Chunks(); large && !item.Deleted {
 		item.Chunks, item.Partial = l.Chunks, !n.s.chunks.Has(s.PathKey(), l.Chunks...)
 	} else if value && !item.Deleted {

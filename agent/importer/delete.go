@@ -41,7 +41,8 @@ func (i *Importer) checkedNames() *apiv1.ListRequest {
 	return &apiv1.ListRequest{Prefix: i.prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckOnly: within.only, CheckExcept: within.except}
 }
 
-// gone returns the paths that the store had at the start and still has, and that the input neither has nor has skipped.
+// gone returns the paths that the store had at the start and still has, and that the input neither has nor has skipped. Registrations
+// are not among them: they belong to their hosts.
 func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths []string, err error) {
 	if c.kept == len(c.stored) {
 		return nil, nil
@@ -51,7 +52,27 @@ func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths
 			paths = append(paths, path)
 		}
 	})
-	return paths, err
+	if err != nil {
+		return nil, err
+	}
+	return i.withoutRegistrations(ctx, paths)
+}
+
+// withoutRegistrations has to ask the agent, because a list of names does not show which paths are registrations.
+func (i *Importer) withoutRegistrations(ctx context.Context, paths []string) ([]string, error) {
+	registered := map[string]bool{}
+	for some := range slices.Chunk(paths, batch.MaxPaths) {
+		_, err := i.Agent.Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Paths: some}, func(e *apiv1.Entry) error {
+			if e.GetRegistration() {
+				registered[e.GetPath()] = true
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(paths, func(path string) bool { return registered[path] }), nil
 }
 
 // deleteRest deletes the paths that are gone.

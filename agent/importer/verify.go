@@ -170,7 +170,7 @@ func (i *Importer) findDifferences(ctx context.Context, found differences) error
 	}
 	for paths := range slices.Chunk(slices.Collect(maps.Keys(s.extra)), batch.MaxPaths) {
 		_, err := i.Agent.Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Paths: paths}, func(e *apiv1.Entry) error {
-			if e.GetExpires() == nil { // one that is renewed would fail every repetition
+			if e.GetExpires() == nil && !e.GetRegistration() { // one that is renewed would fail every repetition
 				found[e.GetPath()] = e
 			}
 			return nil

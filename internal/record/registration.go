@@ -12,13 +12,18 @@ import (
 // randomSalt is the number of bytes that stay random. A wholly random salt has the mark once in 2^56 entries.
 const randomSalt = 9
 
-func (e *Entry) registrationMark() []byte {
-	sum := sha256.Sum256(append([]byte("syncagent registration\n"), e.Salt[:randomSalt]...))
-	return sum[:len(e.Salt)-randomSalt]
+func (e *Entry) registrationMark() [sha256.Size]byte {
+	return sha256.Sum256(append([]byte("syncagent registration\n"), e.Salt[:randomSalt]...))
 }
 
 // MarkRegistration changes the random salt of an entry so that IsRegistration holds.
-func (e *Entry) MarkRegistration() { copy(e.Salt[randomSalt:], e.registrationMark()) }
+func (e *Entry) MarkRegistration() {
+	mark := e.registrationMark()
+	copy(e.Salt[randomSalt:], mark[:])
+}
 
 // IsRegistration reports whether the entry is the value or the delete of a registration.
-func (e *Entry) IsRegistration() bool { return bytes.Equal(e.Salt[randomSalt:], e.registrationMark()) }
+func (e *Entry) IsRegistration() bool {
+	mark := e.registrationMark()
+	return bytes.HasPrefix(mark[:], e.Salt[randomSalt:])
+}

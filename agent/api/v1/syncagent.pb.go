@@ -1012,7 +1012,9 @@ type Entry struct {
 	// first one that this agent saw with this value and mode. Absent: it knows of no renewal. See also ListRequest.changed_since.
 	Renewed *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	// True only in history, beside dropped: an admin has erased the version.
-	Erased        bool `protobuf:"varint,30,opt,name=erased,proto3" json:"erased,omitempty"`
+	Erased bool `protobuf:"varint,30,opt,name=erased,proto3" json:"erased,omitempty"`
+	// The value is a registration, which its author keeps about itself. An agent of 0.9.0 never sets it.
+	Registration  bool `protobuf:"varint,31,opt,name=registration,proto3" json:"registration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1169,6 +1171,13 @@ func (x *Entry) GetRenewed() *timestamppb.Timestamp {
 func (x *Entry) GetErased() bool {
 	if x != nil {
 		return x.Erased
+	}
+	return false
+}
+
+func (x *Entry) GetRegistration() bool {
+	if x != nil {
+		return x.Registration
 	}
 	return false
 }
@@ -14692,7 +14701,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\x89\x04\n" +
+	"\bREAD_ALL\x10\x04\"\xad\x04\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -14712,7 +14721,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aawaited\x18\x0f \x01(\bR\aawaited\x12\x1a\n" +
 	"\boutdated\x18\x10 \x01(\bR\boutdated\x124\n" +
 	"\arenewed\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x16\n" +
-	"\x06erased\x18\x1e \x01(\bR\x06erasedB\a\n" +
+	"\x06erased\x18\x1e \x01(\bR\x06erased\x12\"\n" +
+	"\fregistration\x18\x1f \x01(\bR\fregistrationB\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_value\"\xd4\x02\n" +
 	"\n" +

@@ -128,7 +128,11 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	if !d.policyDiffers() {
 		return nil
 	}
-	return d.policy.CheckLosses(ctx, env)
+	registrations, err := d.policy.CheckLosses(ctx, env)
+	if err != nil {
+		return err
+	}
+	return may.checkUnregister(ctx, registrations)
 }
 
 // checkAdminKey fails if something has to be signed, and the key is missing. With the key, hosts that have refused the services file in
@@ -184,10 +188,13 @@ func (d *deploy) run(ctx context.Context) error {
 }
 
 func (d *deploy) putPolicy(ctx context.Context, sign func(context.Context, *cli.Env) error) error {
+	line := d.report.policy
 	if err := sign(ctx, d.env); err != nil {
+		if d.policy.Signed() {
+			line.State, line.Written = partly, true
+		}
 		return err
 	}
-	line := d.report.policy
 	line.wrote()
 	err := line.awaited(d.awaitPolicy(ctx))
 	if err == nil && d.policy.Unfinished() {
@@ -224,6 +231,7 @@ func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(p
 			return err
 		}
 		w.Continued = n < len(all)-1
+		w.MayBeAlone = !v.differ()
 		i, err := w.NewImporter(v.Prefix, v.options, v.Dir)
 		if err != nil {
 			return err

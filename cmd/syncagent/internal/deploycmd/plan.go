@@ -189,7 +189,7 @@ func (p *planPrinter) result(r reloads, refusals []error) {
 			fmt.Fprintln(p.env.Stdout, "hosts that would reload:", cmp.Or(strings.Join(certain, " "), "none"))
 		}
 		if len(possible) > 0 {
-			fmt.Fprintln(p.env.Stdout, "hosts that may reload, and do not answer:", strings.Join(possible, " "))
+			fmt.Fprintln(p.env.Stdout, "hosts that may reload:", strings.Join(possible, " "))
 		}
 	})
 }

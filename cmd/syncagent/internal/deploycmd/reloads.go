@@ -14,7 +14,8 @@ import (
 	"syncagent/internal/progress"
 )
 
-// reloads has the hosts that would run a command, by name. False means that a host gets a changed value, and has not said how it uses it.
+// reloads has the hosts that would run a command, by name. False means that a host may: it gets a changed value and has not said
+// how it uses it, or it can list a registration that changes.
 type reloads map[string]bool
 
 // sorted returns both kinds of hosts. Neither list is nil.
@@ -39,8 +40,8 @@ func (c *comparison) findReloads(ctx context.Context, env *cli.Env) (reloads, er
 			}
 		}
 	}
-	for _, name := range c.reloadsByServices(ctx, env) {
-		r[name] = true
+	for name, certain := range c.reloadsByServices(ctx, env) {
+		r[name] = r[name] || certain
 	}
 	return r, nil
 }
@@ -61,10 +62,11 @@ func (r reloads) addUsers(ctx context.Context, env *cli.Env, prefix string, path
 	return nil
 }
 
-// reloadsByServices returns the hosts that get other services, from the new file or by joining a group.
-func (c *comparison) reloadsByServices(ctx context.Context, env *cli.Env) []string {
+// reloadsByServices returns the hosts that get other services, from the new file or by joining a group, and those that get other
+// registrations to list.
+func (c *comparison) reloadsByServices(ctx context.Context, env *cli.Env) reloads {
 	movesHosts := c.policyDiffers() && slices.ContainsFunc(c.policy.Lines, func(line string) bool {
-		return strings.HasPrefix(line, "+ group ") || strings.Contains(line, " /.sys/invite/")
+		return strings.HasPrefix(line, "+ group ") || strings.HasPrefix(line, "- group ") || strings.Contains(line, " /.sys/invite/")
 	})
 	switch {
 	case c.services != nil && (movesHosts || c.services.Differs || c.services.Refused):

@@ -3,7 +3,9 @@ package deploycmd
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
+	"strings"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -84,6 +86,22 @@ func (r rights) checkWrite(ctx context.Context, paths []string, policyChanges bo
 	return nil
 }
 
+// checkUnregister returns an error unless the caller will be allowed to delete some registrations. The key of --key does not sign that.
+func (r rights) checkUnregister(ctx context.Context, paths []string) error {
+	r.write.Key = ""
+	err := r.checkWrite(ctx, paths, true)
+	if api.CodeOf(err) != api.CodeDenied {
+		return err
+	}
+	var rules []string
+	for _, at := range paths {
+		rules = append(rules, "`NAME "+path.Dir(at)+" write`")
+	}
+	slices.Sort(rules)
+	return api.Errorf(api.CodeDenied, "the registrations of hosts that lose their place must be deleted, but %w", err).
+		WithHint("the caller needs the rule %s", strings.Join(slices.Compact(rules), " and "))
+}
+
 // allowedByBoth fails unless the new policy lets the caller write all paths. It returns those that the one in force allows too.
 func (r rights) allowedByBoth(ctx context.Context, paths []string) (allowed []string, err error) {
 	now, next, err := r.policies(ctx, paths)
@@ -94,14 +112,14 @@ func (r rights) allowedByBoth(ctx context.Context, paths []string) (allowed []st
 	if err != nil {
 		return nil, err
 	}
-	for _, path := range paths {
-		if !next.May(caller, acl.Write, path) {
+	for _, at := range paths {
+		if !next.May(caller, acl.Write, at) {
 			name := cmp.Or(next.All.AliasOf(caller), now.All.AliasOf(caller), caller.String())
-			return nil, api.Errorf(api.CodeDenied, "the new policy does not let %s write %s", name, path).
-				WithHint("add a rule such as `%s %s rw` to the policy file", name, path)
+			return nil, api.Errorf(api.CodeDenied, "the new policy does not let %s write %s", name, at).
+				WithHint("add a rule such as `%s %s rw` to the policy file", name, at)
 		}
-		if now.May(caller, acl.Write, path) {
-			allowed = append(allowed, path)
+		if now.May(caller, acl.Write, at) {
+			allowed = append(allowed, at)
 		}
 	}
 	return allowed, nil

@@ -48,6 +48,7 @@ type change struct {
 	completed []byte           // its text with full names, and with the lines that it must not leave out
 	closed    []acl.Invitation // that are retired, because a host that it revokes could return by them
 	outdated  error            // it would undo changes that it has not seen
+	ending    []string         // groups that it removes only after their hosts have ended their services
 
 	text      []byte    // unsigned, without a parent
 	next      *acl.File // the same, parsed

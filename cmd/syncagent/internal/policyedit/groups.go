@@ -85,7 +85,9 @@ func (p *change) warnOfLostServices(ctx context.Context, env *cli.Env) (removed 
 	for _, service := range slices.SortedFunc(maps.Keys(losers), byText) {
 		env.Warn("%s would leave %s and lose its %s", cli.Some(losers[service]), service.group, service.Outline)
 		service.WarnOfExpiring(ctx, env.Services(), service.group, losers[service])
-		p.noteLostRegistration(ctx, env, service.Outline, losers[service])
+		if !slices.Contains(p.ending, service.group) {
+			p.noteLostRegistration(ctx, env, service.Outline, losers[service])
+		}
 	}
 	if slices.ContainsFunc(slices.Collect(maps.Keys(losers)), func(s lostService) bool { return !s.IsRegistration() }) {
 		env.Note("the files of such a service stay, except those that have values with a TTL")

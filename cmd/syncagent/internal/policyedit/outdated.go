@@ -20,7 +20,7 @@ func (p *change) refuseOutdated(ctx context.Context, env *cli.Env, name string, 
 	if err != nil || len(undone) == 0 {
 		return err
 	}
-	hint := "repeat your edit in a fresh copy from `syncagent acl show`, or make these changes in the file too; --overwrite undoes them"
+	hint := "repeat your edit in a fresh copy from `syncagent acl show`; --overwrite undoes these changes"
 	if len(unretired(p.now.File, next)) > 0 {
 		hint += "\na retired key returns only if you also add --drop"
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -203,11 +204,22 @@ func (d drafted) Policy(ctx context.Context, paths ...string) (*cli.Policy, erro
 	return then, nil
 }
 
-// CheckLosses runs the guards of Apply that look at the values. It needs the right to read all of them.
-func (plan *Plan) CheckLosses(ctx context.Context, env *cli.Env) error {
-	_, err := rehearse(ctx, env, plan.file, plan.options, false, guardLoss(env, plan.options.Loss))
-	return cli.NeedsRead(err, "/")
+// CheckLosses runs the guards of Apply that look at the values. It needs the right to read all of them. It returns the paths of the
+// registrations that the caller will have to delete, because their hosts lose their place and the policy does not void them.
+func (plan *Plan) CheckLosses(ctx context.Context, env *cli.Env) (deletes []string, err error) {
+	p, err := rehearse(ctx, env, plan.file, plan.options, false, func(ctx context.Context, p *change) error {
+		p.ending = plan.ending
+		_, _ = p.warnOfLostServices(ctx, env.Aside(io.Discard)) // for the registrations; NewPlan has judged the rest
+		return guardLoss(env, plan.options.Loss)(ctx, p)
+	})
+	if err != nil {
+		return nil, cli.NeedsRead(err, "/")
+	}
+	return slices.Sorted(maps.Keys(p.leftovers)), nil
 }
+
+// Signed reports whether the plan has put a policy in force, even if that step has failed afterwards.
+func (plan *Plan) Signed() bool { return plan.signed != nil }
 
 // apply puts a text in force in place of base, with which the rest of the run has been checked.
 func (plan *Plan) apply(ctx context.Context, env *cli.Env, file policyFile, o ApplyOptions, base *acl.Signed) error {
@@ -218,7 +230,7 @@ func (plan *Plan) apply(ctx context.Context, env *cli.Env, file policyFile, o Ap
 		p.confirms = true
 		return nil
 	})
-	if err == nil && p.signed != nil {
+	if p != nil && p.signed != nil {
 		plan.signed = p.signed
 	}
 	return err

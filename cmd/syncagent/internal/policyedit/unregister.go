@@ -31,6 +31,8 @@ func (p *change) noteUnregistered(env *cli.Env, e *effect) {
 		}
 		if c.GetThen() != nil {
 			p.leftovers.add(c.GetPath(), c.GetNow().GetAuthor(), c.GetThen().GetAuthor())
+		} else {
+			delete(p.leftovers, c.GetPath()) // the policy empties it
 		}
 	}
 	for _, line := range paths.lines("this ends %s", "registration") {
@@ -41,7 +43,7 @@ func (p *change) noteUnregistered(env *cli.Env, e *effect) {
 // noteLostRegistration takes the values of a registration of the services file that these hosts lose. That includes those of hosts that
 // seem to run: one may have died a moment ago.
 func (p *change) noteLostRegistration(ctx context.Context, env *cli.Env, lost services.Outline, hosts []string) {
-	if !lost.IsRegistration() || p.dryRun {
+	if !lost.IsRegistration() || p.blind {
 		return
 	}
 	names := map[string]string{}

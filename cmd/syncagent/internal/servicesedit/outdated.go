@@ -86,7 +86,7 @@ func refuseOutdated(name string, s source, file *services.File, before published
 	}
 	what := name + " was not made from the services file in force, and would undo these changes"
 	return api.Errorf(api.CodePrecondition, "%s", cli.Listed(what, undone)).
-		WithHint("repeat your edit in a fresh copy from `syncagent services show`, or make these changes in the file too; --overwrite undoes them")
+		WithHint("repeat your edit in a fresh copy from `syncagent services show`; --overwrite undoes these changes")
 }
 
 // undoneBy describes those changes from an earlier file to the present one that the next file would undo. If the earlier one is nil,

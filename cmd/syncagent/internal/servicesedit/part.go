@@ -18,13 +18,13 @@ import (
 
 // Plan is what a services file would change, as one part of a run that may change the policy and values first.
 type Plan struct {
-	Differs  bool     // the store has another file
-	Refused  bool     // hosts have refused the stored file; publishing it again lets them try once more
-	Changes  []Change // from what the hosts run
-	Reloads  []string // the hosts on which commands would run
-	Paths    []string // that publishing writes
-	Rules    []string // that the policy lacks; publishing adds them
-	Outdated error    // the file would undo changes that it has not seen
+	Differs  bool            // the store has another file
+	Refused  bool            // hosts have refused the stored file; publishing it again lets them try once more
+	Changes  []Change        // from what the hosts run
+	Reloads  map[string]bool // the hosts on which commands would run, by name; false: they may
+	Paths    []string        // that publishing writes
+	Rules    []string        // that the policy lacks; publishing adds them
+	Outdated error           // the file would undo changes that it has not seen
 
 	run      Run
 	compared *comparison
@@ -169,16 +169,16 @@ func (e edit) changesVerdict() bool {
 }
 
 // reloads reports whether the trial of an edit runs the command of its service.
-func (e edit) reloads() bool {
-	if e.next == nil {
-		return false
-	}
-	m := e.next.AsMirror()
-	return !m.Paused && (len(m.OnChange) > 0 || m.TriggersDir != "") && e.changesFiles()
+func (e edit) reloads() bool { return e.next != nil && runsCommand(e.next) && e.changesFiles() }
+
+// runsCommand reports whether a service runs a command when its files change.
+func runsCommand(d *services.Definition) bool {
+	m := d.AsMirror()
+	return !m.Paused && (len(m.OnChange) > 0 || m.TriggersDir != "")
 }
 
-// Reloads returns the hosts on which commands would run because the policy of which next tells moves them between groups.
-func Reloads(ctx context.Context, env *cli.Env, next policyedit.Policies) ([]string, error) {
+// Reloads returns Plan.Reloads for the file in force, if the policy of which next tells moves hosts between groups.
+func Reloads(ctx context.Context, env *cli.Env, next policyedit.Policies) (map[string]bool, error) {
 	if _, err := services.AskVersions(ctx, env.Services()); err != nil {
 		return nil, err
 	}
@@ -194,17 +194,27 @@ func Reloads(ctx context.Context, env *cli.Env, next policyedit.Policies) ([]str
 	return reloads(running, policy, &file), nil
 }
 
-// reloads returns the hosts that would run the commands of a service if they got a file under a policy.
-func reloads(running runningFiles, policy *cli.Policy, file *services.File) (names []string) {
+// reloads returns the hosts that would run the commands of a service if they got a file under a policy. False means that a host may:
+// one of its services can read a registration that comes, changes or goes.
+func reloads(running runningFiles, policy *cli.Policy, file *services.File) map[string]bool {
+	names, hosts := map[string]bool{}, services.HostsOf(policy)
+	registrations := changedRegistrations(running, hosts, file)
+	listsOne := func(d services.Definition) bool {
+		return runsCommand(&d) && slices.ContainsFunc(registrations, func(path string) bool { return mayList(&d, path) })
+	}
 	present := map[record.PublicKey]services.Host{}
 	for _, h := range running.hosts {
 		present[h.Key] = h
 	}
 	old, next := signedRoles{}, rolesOf(file)
-	for _, h := range services.HostsOf(policy) {
+	for _, h := range hosts {
 		edits := editsOf(old.of(running.on(h), present[h.Key]).services, next.of(h).services)
-		if slices.ContainsFunc(edits, edit.reloads) && !running.apart[h.Key.String()] {
-			names = append(names, h.Alias)
+		switch {
+		case running.apart[h.Key.String()]:
+		case slices.ContainsFunc(edits, edit.reloads):
+			names[h.Alias] = true
+		case slices.ContainsFunc(next.of(h).services, listsOne):
+			names[h.Alias] = false
 		}
 	}
 	return names
@@ -247,6 +257,7 @@ func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) er
 	if err != nil {
 		return err
 	}
+	w.MayBeAlone = true
 	found := openedFile{Signed: *c.before.newest, groups: c.groups, versions: p.versions}
 	return found.expectedBy(w).await(ctx, env)
 }

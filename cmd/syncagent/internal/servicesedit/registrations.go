@@ -2,6 +2,7 @@ package servicesedit
 
 import (
 	"context"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -9,7 +10,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/record"
 	"syncagent/sync/spec"
 )
 
@@ -70,6 +73,42 @@ func (p *Plan) addRegistrations(group string) {
 		}
 		p.Changes = append(p.Changes, c)
 	}
+}
+
+// changedRegistrations returns the prefixes below which registrations come, change or go if some hosts get a file.
+func changedRegistrations(running runningFiles, hosts []services.Host, file *services.File) []string {
+	type entry struct {
+		host                record.PublicKey
+		path, text, network string
+	}
+	before, after := map[entry]bool{}, map[entry]bool{}
+	note := func(entries map[entry]bool, h services.Host, of *role) {
+		for _, r := range of.registrations {
+			entries[entry{h.Key, r.Path, r.Text, r.Network}] = true
+		}
+	}
+	old, next := signedRoles{}, rolesOf(file)
+	for _, h := range running.hosts {
+		note(before, h, old.of(running.on(h), h))
+	}
+	for _, h := range hosts {
+		note(after, h, next.of(h))
+	}
+	prefixes := map[string]bool{}
+	for _, entries := range []map[entry]bool{before, after} {
+		for e := range entries {
+			if before[e] != after[e] {
+				fixed, _, _ := strings.Cut(e.path, "{")
+				prefixes[path.Dir(fixed+"x")] = true
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(prefixes))
+}
+
+// mayList reports whether the files of a service can depend on the values below a prefix. A template without a prefix can list any.
+func mayList(d *services.Definition, prefix string) bool {
+	return !d.Publishes() && (uses(d, prefix) || (d.Kind == unit.Render && d.Prefix() == "/"))
 }
 
 // beforeAddress returns the part of a path that a rule can name.

@@ -41,7 +41,7 @@ func (a *awaiting) checkAlone(ctx context.Context, e *expected) error {
 	if !a.wait.GetConnected() || len(a.answered) > 0 {
 		return nil
 	}
-	if !a.plain {
+	if !a.needsWitness() {
 		a.warnUnreached(a.unreached)
 		return nil
 	}
@@ -49,6 +49,9 @@ func (a *awaiting) checkAlone(ctx context.Context, e *expected) error {
 		return a.needsNoOther(ctx, a.question(part, nil), "stored here")
 	})
 }
+
+// needsWitness reports whether --wait connected fails if the other readers are all off.
+func (w *Writer) needsWitness() bool { return w.plain && (!w.MayBeAlone || w.Written > 0) }
 
 // needsNoOther fails for a question to the connected hosts that only this host has answered, unless --wait all would ask no more: there
 // are no other readers, or only invited ones that have stopped. Known says what this host alone has confirmed.

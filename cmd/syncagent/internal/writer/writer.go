@@ -45,6 +45,10 @@ type Writer struct {
 	Continued bool                       // the writes of another Writer follow, so mirrors are to wait for them
 	DryRun    bool                       // Change prints the change instead of adding it
 
+	// MayBeAlone says that the command only looks at what an earlier one has stored. Unless it writes, --wait connected then only warns
+	// if all other readers are off.
+	MayBeAlone bool
+
 	ops              []*apiv1.Op // collected, and not sent yet
 	bytes, slotBytes int         // of ops
 	expiries         Expiries    // of ops
