@@ -26,8 +26,13 @@ func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {
 		if h.template {
 			want.Tests, want.Template = testsTemplate|testsCommand|testsCheck, asker.running().states()[0].template
 		}
-		if len(uses.GetList()) != 1 || !proto.Equal(uses.GetList()[0], want) {
-			w.t.Errorf("%v, want %v", uses, want)
+		if len(uses.GetList()) != 1 {
+			w.t.Fatalf("%v, want one use", uses)
+		}
+		got := uses.GetList()[0]
+		want.Definition, want.Live = got.GetDefinition(), got.GetLive()
+		if !proto.Equal(got, want) || got.GetDefinition() == 0 || len(got.GetLive()) != 1 {
+			w.t.Errorf("%v, want %v with a definition and a live version", uses, want)
 		}
 
 		question, err := proto.Marshal(&apiv1.WaveQuestion{UsesOf: []string{"/app/site"}})
