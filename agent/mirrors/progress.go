@@ -204,7 +204,8 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	takenBack := q.visible && f.Version.Compare(q.shown) > 0 // it still has what a rollout has taken back
 	there = there && !f.Missing && !takenBack
 	current := q.shown.Compare(q.Version) >= 0
-	stuck := !there && q.concerns(f) && !awaitsRollout(f.Fault)
+	passing := awaitsRollout(f.Fault) && !q.rollouts // the rollout itself would wait for its own end
+	stuck := !there && q.concerns(f) && !passing
 	switch {
 	case stuck && f.Kind == progress.FaultStopped && f.gate != nil && f.gate.last.Held:
 		p := at(progress.StageNone, of+mirror.HeldBack+f.gate.last.brief)
