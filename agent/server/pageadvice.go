@@ -10,7 +10,7 @@ import (
 
 // command matches what stands in backticks, or a command of this program with its flags and placeholders. Hints are plain text for
 // terminals, and other hosts send theirs, so most commands in them have no marks.
-var command = lazyregexp.New("`[^`]+`|" + `\bsyncagent (?:(?:acl|cert|config|mirror|peers|rollout|services) [a-z]+|` +
+var command = lazyregexp.New("`[^`]+`|" + `\bsyncagent (?:(?:acl|cert|config|mirror|peers|registrations|rollout|services) [a-z]+|` +
 	`(?:doctor|export|history|hosts|id|import|join|reload|restore|status|token)\b)(?: (?:--?[a-z][a-z-]*|[A-Z][A-Z:]+\b))*`)
 
 // withCode returns a text as HTML in which commands look like code.

@@ -17,8 +17,9 @@ const (
 	// It stands alone for a caller that may not read the paths.
 	WaitsForTurn = "it waits for its turn"
 
-	// Paused and ServiceStopped end the fault of a mirror that is switched off: "mirror web: it is paused".
-	Paused         = "it is paused"
+	// Paused ends the fault of a mirror that is switched off: "mirror web: it is paused".
+	Paused = "it is paused"
+	// ServiceStopped is the same for a mirror whose service was stopped.
 	ServiceStopped = "its service does not run: the files stay as they are"
 )
 
