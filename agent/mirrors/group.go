@@ -142,7 +142,12 @@ func (s *Set) build(written *config.Config) (*group, error) {
 
 // kindOf is KindOf for a mirror of the agent. An error of the store does not count: the mirror meets it again.
 func (s *Set) kindOf(mc *config.MirrorConfig) (Kind, error) {
-	kind, err := KindOf(context.Background(), mc, s.stateDir, source.InAgent(s.o.Store.Steady()), false)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if s.o.Store.Unsynced() { // a list would wait for the first sync, and hold up a start or a reload once for each mirror
+		cancel()
+	}
+	kind, err := KindOf(ctx, mc, s.stateDir, source.InAgent(s.o.Store.Steady()), false)
 	if api.CodeOf(err) != "usage" {
 		err = nil
 	}
