@@ -69,8 +69,6 @@ func Add(env *cli.Env, root *cobra.Command) {
 			mirrorcmd.ServicesRemove(env),
 		),
 		aclCommand(env),
-		deploycmd.Plan(env),
-		deploycmd.Apply(env),
 	)
 	section(root, "look", "Monitor and troubleshoot:",
 		statuscmd.Status(env),
@@ -78,6 +76,8 @@ func Add(env *cli.Env, root *cobra.Command) {
 		statuscmd.Doctor(env),
 	)
 	section(root, cli.RareSection, "Less often:",
+		deploycmd.Plan(env),
+		deploycmd.Apply(env),
 		valuecmd.Batch(env),
 		datacmd.Compact(env),
 		datacmd.RestoreBackup(env),
