@@ -144,7 +144,8 @@ func (s *Set) build(written *config.Config) (*group, error) {
 func (s *Set) kindOf(mc *config.MirrorConfig) (Kind, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if s.o.Store.Unsynced() { // a list would wait for the first sync, and hold up a start or a reload once for each mirror
+	// Without include, KindOf may list the prefix. That would wait for the first sync, and hold up a start or a reload.
+	if len(mc.Include) == 0 && s.o.Store.Unsynced() {
 		cancel()
 	}
 	kind, err := KindOf(ctx, mc, s.stateDir, source.InAgent(s.o.Store.Steady()), false)
