@@ -22,8 +22,8 @@ func ExpiredMeanwhile(put *apiv1.PutRequest, err error) bool {
 	return put.GetExpires() != nil && time.Now().After(put.GetExpires().AsTime()) && Overtaken(err)
 }
 
-// Limits of one request that changes many paths. They are well below those of a write (1,024 slots, 16 MiB) and of a block
-// (512 KiB), so that a request always fits.
+// These limit one request that changes many paths. A request must fit into one write (1,024 slots, 16 MiB) and one block
+// (512 KiB), so the limits are well below those sizes.
 const (
 	MaxPaths     = 1000
 	MaxBytes     = 4 << 20   // values

@@ -11,7 +11,7 @@ import (
 // maxRepaired is how many paths one suggested command names.
 const maxRepaired = 200
 
-// Repair is what a command must know to give a value its earlier mode.
+// Repair describes how to give a value the mode that it had before.
 type Repair struct {
 	Mode  uint32 // that it had; 0: none
 	Empty bool   // put takes an empty value only as an argument
