@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -9,13 +10,14 @@ import (
 	"syncagent/agent/config"
 	"syncagent/internal/progress"
 	"syncagent/internal/selfpath"
+	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
 
 // definer works out the progress.Definition of a mirror, by which waves and rollouts decide whose pass counts for whom. The commands
 // stay in the process of the mirror, so a service gets the names of its host from the agent. It is safe for concurrent use.
 type definer struct {
-	settings []string // see definingSettings
+	settings []definingPart // see definingSettings
 
 	mu     sync.Mutex
 	names  func() []string // returns those of the host; nil: they are not known, so neither is the definition
@@ -23,18 +25,20 @@ type definer struct {
 	madeOf []string // the names and the digest of the template behind cached
 }
 
+// definingPart is a part of a definition. Only the operator's own text is masked, or a host named probe or sh would be like no other.
+type definingPart struct{ kind, text string }
+
 // definingSettings returns the waves and the commands of a mirror. It leaves out how a command is run, such as its timeout and its
 // environment, and whether it was written as a flag or as a setting.
-func definingSettings(mc *config.MirrorConfig, s *Setup) []string {
-	line := func(kind string, words []string) string { return kind + "\x00" + strings.Join(words, "\x00") }
-	byShell := (&Setup{Shell: true}).argv // as a service runs them
-	settings := []string{line("waves", mc.Waves), line("check", byShell(mc.Check)), line("on_change", byShell(mc.OnChange)), line("probe", byShell(mc.Probe))}
+func definingSettings(mc *config.MirrorConfig, s *Setup) []definingPart {
+	settings := []definingPart{
+		{kind: "waves " + strings.Join(mc.Waves, ",")},
+		{"check", spec.ShellLine(mc.Check)},
+		{"on_change", spec.ShellLine(mc.OnChange)},
+		{"probe", spec.ShellLine(mc.Probe)},
+	}
 	for _, t := range s.Triggers {
-		argv := t.Args
-		if len(argv) == 0 {
-			argv = []string{"/bin/sh", "-c", t.Command}
-		}
-		settings = append(settings, line("trigger "+t.Path, argv))
+		settings = append(settings, definingPart{"trigger", t.Path + "\x00" + cmp.Or(spec.ShellLine(t.Args), t.Command)})
 	}
 	return settings
 }
@@ -70,13 +74,16 @@ func (d *definer) definition(t *template.Source) progress.Definition {
 	if slices.Equal(madeOf, d.madeOf) {
 		return d.cached
 	}
-	literal := slices.Clone(d.settings)
+	settings := slices.Clone(d.settings)
 	if t != nil {
-		literal = append(literal, t.Texts()...)
+		for _, text := range t.Texts() {
+			settings = append(settings, definingPart{"template", text})
+		}
 	}
-	var masked []string
-	for _, text := range literal {
-		masked = append(masked, selfpath.Mask(text, names))
+	var literal, masked []string
+	for _, s := range settings {
+		literal = append(literal, s.kind+"\x00"+s.text)
+		masked = append(masked, s.kind+"\x00"+selfpath.Mask(s.text, names))
 	}
 	slices.Sort(literal) // the order of triggers does not count
 	slices.Sort(masked)

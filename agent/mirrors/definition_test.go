@@ -27,6 +27,8 @@ func TestG14_DefinitionMasksOnlyTheOwnName(t *testing.T) {
 	}{
 		{"own names", of("web1", "reload /srv/web1-app"), of("web2", "reload /srv/web2-app"), true},
 		{"a name by chance", of("nginx", "nginx -s reload"), of("web2", "nginx -s reload"), true},
+		{"a name that is an option of the shell", of("c", "reload /srv/c"), of("web2", "reload /srv/web2"), true},
+		{"a name that is a setting", of("probe", "reload /srv/probe"), of("web2", "reload /srv/web2"), true},
 		{"a part of a word", of("web1", "reload web10"), of("web2", "reload web20"), false},
 		{"other programs", of("lb1", "reload haproxy"), of("web1", "reload nginx"), false},
 		{"other waves", of("web1", "reload", "1"), of("web2", "reload", "2"), false},
