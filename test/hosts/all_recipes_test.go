@@ -80,8 +80,7 @@ func TestRecipes(t *testing.T) {
 
 // moveAdminKey takes the guide's first step before one relies on the fleet, and makes the hosts "admin" and "ci".
 func moveAdminKey(r *reader) {
-	const page = "docs/fleet.md"
-	r.run("web1", typedAgain(r.t, page, "syncagent cert server"))
+	r.run("web1", typedAgain(r.t, remotePage, "syncagent cert server"))
 
 	admin, job := *r.host(outside), *r.host(outside)
 	r.hosts = maps.Clone(r.hosts) // the test's cleanup stops each host of the other map
@@ -90,7 +89,7 @@ func moveAdminKey(r *reader) {
 	job.login = `cd job; export CI_KEY="$(cat ci.key)"` + "\n"
 
 	// These hosts have no sshd.
-	for line := range strings.Lines(typedAgain(r.t, page, "scp")) {
+	for line := range strings.Lines(typedAgain(r.t, remotePage, "scp")) {
 		local, remote, _ := strings.Cut(line, " && ssh root@web1 ")
 		switch {
 		case strings.HasPrefix(line, "scp"):
@@ -111,15 +110,14 @@ func addHosts(r *reader) {
 		Files    []struct{ Path, Permissions string } `yaml:"write_files"`
 		Commands []string                             `yaml:"runcmd"`
 	}
-	if err := yaml.Unmarshal([]byte(typedAgain(r.t, "docs/joining.md", "#cloud-config")), &cloud); err != nil {
+	if err := yaml.Unmarshal([]byte(typedAgain(r.t, automation, permanentUserData)), &cloud); err != nil {
 		r.t.Fatal(err)
 	}
 	file := cloud.Files[0]
 
-	const scaling = "docs/autoscaling.md"
-	r.console(typedAgain(r.t, scaling, "admin$ syncagent acl invite"))
+	r.console(typedAgain(r.t, joining, "admin$ syncagent acl invite"))
 	r.run("lab", "cd /mnt/"+outside+"/root/root; cp fleet/syncagent.yaml /mnt/web4/root/root/; install -m 600 invitation /mnt/web5/root/root/")
-	r.run("web5", "mv invitation /run/\n"+typedAgain(r.t, scaling, "syncagent join"))
+	r.run("web5", "mv invitation /run/\n"+typedAgain(r.t, joining, "syncagent join @"))
 	r.run("web4", "install -m "+file.Permissions+" syncagent.yaml "+file.Path+"\n"+strings.Join(cloud.Commands, "\n"))
 	r.host("admin").soon("syncagent hosts /syncagent/services | grep -c '^web' | grep -x 5; syncagent hosts /syncagent/services")
 }

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	joining = "docs/joining.md"
+	joining    = "docs/joining.md"
+	automation = "docs/automation.md"
 
 	// noSources lets apt update its lists on a host that reaches no mirror.
 	noSources = "rm -f /etc/apt/sources.list.d/*; : >/etc/apt/sources.list"
@@ -75,7 +76,7 @@ func TestAnsible(t *testing.T) {
 	readGuide(r)
 	moveAdminKey(r)
 	admin := r.host("admin")
-	admin.must("cat >play.yml <<'END'\n" + typedAgain(t, joining, "- hosts: all") + "END")
+	admin.must("cat >play.yml <<'END'\n" + typedAgain(t, automation, "- hosts: all") + "END")
 
 	t.Log("a plain host, and the first boot of an image")
 	r.run(plain, "dpkg --purge syncagent")

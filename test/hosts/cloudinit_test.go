@@ -5,6 +5,12 @@ import (
 	"testing"
 )
 
+// The two blocks of user data in the manual begin like this.
+const (
+	permanentUserData = "#cloud-config\npackages:"
+	ephemeralUserData = "#cloud-config\nwrite_files:"
+)
+
 // bootWith boots the host as an image, and gives cloud-init its user data in a local seed. It returns the result of `cloud-init status`.
 func (h *host) bootWith(userData string) (string, error) {
 	h.t.Helper()
@@ -30,9 +36,9 @@ func TestCloudInit(t *testing.T) {
 	admin := r.host("web1")
 	admin.must(`syncagent services enable; syncagent put /app/a first
 echo '"@hosts": {mirrors: [{name: app, prefix: /app, dir: /srv/app}]}' | syncagent services apply - --wait all`)
-	r.console(typedAgain(t, "docs/autoscaling.md", "admin$ syncagent acl invite"))
-	permanent := strings.Replace(typedAgain(t, joining, "#cloud-config"), "FILE", admin.must("base64 -w0 fleet/syncagent.yaml"), 1)
-	ephemeral := strings.Replace(typedAgain(t, "docs/autoscaling.md", "#cloud-config"), "INVITATION", strings.TrimSpace(admin.must("cat invitation")), 1)
+	r.console(typedAgain(t, joining, "admin$ syncagent acl invite"))
+	permanent := strings.Replace(typedAgain(t, automation, permanentUserData), "FILE", admin.must("base64 -w0 fleet/syncagent.yaml"), 1)
+	ephemeral := strings.Replace(typedAgain(t, automation, ephemeralUserData), "INVITATION", strings.TrimSpace(admin.must("cat invitation")), 1)
 
 	for name, userData := range map[string]string{"web3": permanent, "web4": ephemeral} {
 		if out, err := r.host(name).bootWith(userData); err != nil {

@@ -58,6 +58,20 @@ func (r *reader) read(file string, examples ...example) {
 	r.readText(file, textOf(r.t, file), examples)
 }
 
+// readBetween types the blocks from one heading of a document up to another, or to its end if that is empty. It is for a document
+// whose parts need different hosts; together, the tests read all its parts.
+func (r *reader) readBetween(file, heading, next string, examples ...example) {
+	r.t.Helper()
+	_, text, found := strings.Cut(textOf(r.t, file), "# "+heading+"\n")
+	if found && next != "" {
+		text, _, found = strings.Cut(text, "# "+next+"\n")
+	}
+	if !found {
+		r.t.Fatalf("%s has no part from the heading %q to %q", file, heading, next)
+	}
+	r.readText(file, text, examples)
+}
+
 // textOf returns the text of a document.
 func textOf(t *testing.T, file string) string {
 	t.Helper()

@@ -51,28 +51,31 @@ func TestFleet(t *testing.T) {
 		web2: systemctl stop syncagent
 		web1: ! syncagent put /ready again --wait all --timeout 2s
 		web2: systemctl start syncagent`, r.run)
-	r.read("docs/fleet.md",
+	r.read(automation,
+		example{begins: "- hosts: all", except: "TestAnsible runs it"},
+		example{begins: permanentUserData, except: "TestCloudInit boots a host with it"},
+		example{begins: ephemeralUserData, except: "TestCloudInit boots a host with it"},
+	)
+	r.readBetween(joining, "Add hosts", "Generate the keys in advance",
 		example{
 			begins: "mirrors:", on: "web2",
 			before: `web2: syncagent put /config/app/a shared; syncagent put "/hosts/$(syncagent id | awk 'NR == 1 { print $1 }')/a" own`,
 			then: "web2: runuser -u nobody -- grep shared /run/syncagent/app/a; grep own /run/syncagent/own/a; syncagent config check --strict\n" +
 				"web2: sed s,/run/syncagent/,/srv/, /etc/syncagent/syncagent.yaml >draft; syncagent config check --config draft 2>&1 | grep ReadWritePaths=-/srv/app",
 		},
-		example{begins: "syncagent cert server", except: "TestRecipes types it"},
-		example{begins: "scp", except: "TestRecipes types it"},
-	)
-	r.read("docs/joining.md",
-		example{begins: "- hosts: all", except: "TestAnsible runs it"},
-		example{begins: "#cloud-config", except: "TestCloudInit boots a host with it"},
 		example{begins: "admin$ syncagent acl admit web2", then: "web3: syncagent acl show | grep '@db.*web2'"},
 		example{begins: "syncagent acl invite", on: "web1"},
 		example{begins: "sed 's/.*/s|", on: "web1", then: "web1: grep -Ff invitation fleet/syncagent.yaml"},
 		example{begins: "install -m 0600 invitation", on: "web1 web2 web3", before: handOut("invitation", "web2", "web3") + "web3: " + setUpByJoin},
+	)
+	r.readBetween(keysPage, "Revoke an invitation", "Replace the admin key",
 		example{
 			begins: "syncagent acl revoke", on: "web1",
 			before: "web1: timeout 90 sh -c 'until syncagent hosts -l | grep -c invite-hosts,invite-hosts-2 | grep -x 2; do sleep 0.2; done'",
 			then:   "web3: syncagent put /motd still --wait all\nweb1: syncagent get /motd | grep still; syncagent get /ready",
 		},
+	)
+	r.readBetween(joining, "Generate the keys in advance", "Ephemeral hosts",
 		example{begins: "for host in", on: "web1", before: "web1: " + wipe + "web2: " + wipe + "web3: " + wipe},
 		example{
 			begins: "install -m 0644 syncagent.yaml", on: "web3 web1 web2",

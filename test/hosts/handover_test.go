@@ -29,7 +29,7 @@ func TestHandover(t *testing.T) {
 	r.run("web1", lost)
 	r.run("web3", "syncagent acl retire web1 --admin-key - <admin.key"+remote)
 
-	r.read("docs/admin-keys.md",
+	r.readBetween(keysPage, "Replace the admin key", "",
 		example{begins: "laptop$", adapt: strings.NewReplacer("laptop$", "web3$").Replace, then: "web3: ! syncagent acl invite @hosts --admin-key admin.key" + remote},
 		example{
 			begins: "web2$ syncagent acl log", with: goodSerial,
@@ -48,6 +48,8 @@ func TestHandover(t *testing.T) {
 			before: "lab: cp /mnt/web2/root/root/new.id /mnt/web4/root/root/\nweb2: " + pins("new.id") + "\nweb4: " + pins("new.id") + "\nweb2: ! syncagent get /conf/a",
 			then:   "web4: syncagent get /conf/a | grep kept\nweb2: syncagent get /conf/b | grep invited",
 		},
+	)
+	r.readBetween(policyPage, "Two admins changed the policy at once", "Remove a host",
 		example{
 			begins: "syncagent acl log", on: "web2",
 			with: map[string]string{"syncagent acl edit": `EDITOR="sed -i -e '/^me .\(one\|two\) /d' -e '/^serial/a me /one read\nme /two read'" syncagent acl edit`},

@@ -38,6 +38,8 @@ func TestInstall(t *testing.T) {
 			then: "web1: syncagent mirror /certs/web /etc/ssl/web --service web\n" +
 				"web1: syncagent put /group/a reinstalled --wait all --for triggered; grep reinstalled /srv/group/a; ! syncagent status | grep mirror-gone",
 		},
+		example{begins: "listen:", except: "TestQuickStart types it"},
+		example{begins: "web1$ syncagent init", except: "TestQuickStart types it"},
 		example{begins: "make build && docker", except: "test/image runs the image"},
 		example{begins: "kubectl", except: "test/image runs the pods"},
 		example{begins: "syncagent init --fleet", except: "test/image runs the pods"},

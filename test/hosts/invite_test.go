@@ -12,10 +12,9 @@ func TestAutoscaling(t *testing.T) {
 	given := func(name string) string { return strings.ReplaceAll(give, "NAME", name) }
 	firstInvitation := map[string]string{"invite-hosts-2": "invite-hosts"} // this network has no permanent one
 	r := network(t, 7, 1)
-	r.read("docs/autoscaling.md",
+	r.readBetween(joining, "Ephemeral hosts", "Admit hosts one by one",
 		example{begins: "admin$ syncagent acl invite", with: firstInvitation, then: "web1: mv /etc/syncagent/admin.key /mnt"},
 		example{begins: "syncagent join", on: "web2", before: given("web2"), then: "web2: syncagent put /ready yes --wait web1"},
-		example{begins: "#cloud-config", except: "TestCloudInit boots a host with it"},
 		example{begins: "admin$ syncagent hosts -l", with: firstInvitation},
 	)
 	join := func(name string) {

@@ -31,15 +31,28 @@ func serves(host, name string) string {
 // fetched is a host as it was before the package was installed.
 const fetched = "dpkg --purge syncagent; mv syncagent.deb syncagent_1_amd64.deb"
 
+// TestQuickStart admits a host by its token, shares a certificate with it, and then runs both agents without root.
 func TestQuickStart(t *testing.T) {
-	network(t, 2, 0).read("docs/quickstart.md",
+	r := network(t, 2, 0)
+	r.readBetween(joining, "Admit hosts one by one", "",
 		example{begins: "syncagent init", on: "web1", then: "web1: systemctl is-active syncagent"},
 		example{begins: "syncagent join", on: "web2", then: "web1: syncagent acl pending | grep web2"},
 		example{begins: "syncagent acl pending", on: "web1", then: "web1: syncagent peers | grep web2"},
 		example{begins: "web1$ syncagent put"},
-		example{begins: "syncagent mirror /certs/web", on: "web1 web2", before: "web1: " + site + "\nweb2: " + site},
-		example{begins: "syncagent import new-certificate", on: "web1", before: certificate("first"), then: serves("web1", "first") + serves("web2", "first")},
-		example{begins: "syncagent acl show", on: "web1", then: "web2: ! syncagent put /demo/greeting no\nweb1: syncagent put /demo/greeting yes"},
+	)
+	for _, name := range []string{"web1", "web2"} {
+		r.run(name, site)
+		r.run(name, "syncagent mirror /certs/web /etc/ssl/web --service web --file-mode 0600 --on-change 'systemctl reload-or-restart nginx'")
+	}
+	r.each(certificate("first")+"web1: syncagent import new-certificate /certs/web --wait all", r.run)
+	r.eachSoon(serves("web1", "first") + serves("web2", "first"))
+	r.run("web1", `syncagent acl show >policy.txt
+sed -i 's|^@hosts  */  *rw$|@hosts / read\nweb1 / write|' policy.txt
+syncagent acl diff policy.txt
+syncagent acl apply policy.txt`)
+	r.eachSoon("web2: ! syncagent put /demo/greeting no\nweb1: syncagent put /demo/greeting yes")
+
+	r.readBetween("docs/install.md", "Run without root", "Containers",
 		example{
 			begins: "listen:", on: "web1 web2", saveAs: "/home/ann/.config/syncagent/syncagent.yaml",
 			before: "web1: " + onlyAnn + "\nweb2: " + onlyAnn,

@@ -5,9 +5,15 @@ import (
 	"strings"
 )
 
+const remotePage = "docs/remote.md"
+
 // readRemote types the recipes for machines without an agent.
 func readRemote(r *reader) {
-	r.read("docs/remote.md",
+	jobRules := rules("ci /config")
+	jobRules.on = "admin"
+	r.read(remotePage,
+		example{begins: "syncagent cert server", except: "moveAdminKey has typed it"},
+		example{begins: "scp", except: "moveAdminKey has typed it"},
 		example{ // these hosts have no sshd, so web2 gets the files that ssh would read
 			begins: "ssh root@web2", on: "web2", with: map[string]string{"ssh root@web2 ": "", "scp services.yaml root@web2:": ""},
 			before: "admin: syncagent services show >services.yaml\nweb2: echo one >app.ini\n" +
@@ -15,6 +21,7 @@ func readRemote(r *reader) {
 			then: "web2: rm -rf fleet\nweb3: syncagent get /config/app.ini | grep one",
 		},
 		example{begins: "syncagent acl admit", on: "admin"},
+		jobRules,
 		example{
 			begins: "export SYNCAGENT_SERVER", on: "ci",
 			before: "admin: cp fleet/ca.crt job; mv ci.key job\nci: mkdir sites; " + writesSite("old", "listen 8082") + "; " + writesSite("shop", "listen 8083"),
@@ -41,5 +48,5 @@ func writesSite(name, listen string) string {
 
 // deploys returns the commands of the job.
 func deploys(r *reader) string {
-	return typedAgain(r.t, "docs/remote.md", "export SYNCAGENT_SERVER")
+	return typedAgain(r.t, remotePage, "export SYNCAGENT_SERVER")
 }

@@ -142,7 +142,7 @@ func lookAtFleet(r *reader) {
 // deployWithoutWeb1 lets web2 serve the admin's machine too, and stops the agent of web1 for one write.
 func deployWithoutWeb1(r *reader, block string) {
 	r.t.Helper()
-	setup, _, _ := strings.Cut(typedAgain(r.t, "docs/fleet.md", "syncagent cert server"), "cp /etc/syncagent/ca.crt")
+	setup, _, _ := strings.Cut(typedAgain(r.t, "docs/remote.md", "syncagent cert server"), "cp /etc/syncagent/ca.crt")
 	r.run("web2", strings.ReplaceAll(setup, "web1", "web2"))
 	r.run("lab", "cp /mnt/web2/root/etc/syncagent/ca.crt /mnt/"+outside+"/root/root/web2.crt") // these hosts have no sshd
 	trust, export, _ := strings.Cut(block, "\n")
