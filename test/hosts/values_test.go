@@ -9,7 +9,8 @@ func application(name, command string) string {
 }
 
 func TestValues(t *testing.T) {
-	network(t, 2, 2).read("docs/values.md",
+	r := network(t, 2, 2)
+	r.read("docs/values.md",
 		example{begins: "web1$ syncagent put", then: "web1: ! syncagent get /conf/greeting"},
 		example{begins: "syncagent batch", on: "web1", then: "web2: syncagent get /db/port | grep 5432"},
 		example{begins: "web1$ syncagent ls"},
@@ -23,6 +24,10 @@ func TestValues(t *testing.T) {
 			then: "web2: syncagent get /conf/production/a\nweb2: syncagent ls -l /certs/web/www.key | grep 0600\nweb2: ! syncagent get /certs/www.key",
 		},
 	)
+	r.read("docs/expiry.md", example{
+		begins: "syncagent put", on: "web1", before: "web1: echo guest >password",
+		then: `web2: syncagent ls -o json /secrets/guest-password | grep '"expires":"2'`,
+	})
 }
 
 // TestComingFrom types the recipes for what other tools have built in.
