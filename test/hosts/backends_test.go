@@ -40,7 +40,7 @@ func (b balancers) which(script string) []string {
 
 const editSettings = "syncagent edit /config/haproxy/haproxy.cfg --wait all"
 
-// readBackends: web3 comes from a setup with one file.
+// readBackends: web3 comes from a setup with one file, and splits it before it gets the entries.
 func readBackends(r *reader) {
 	const (
 		page    = "docs/backends.md"
@@ -49,9 +49,15 @@ printf 'backend web\n{{ range ls "backends/web" }}server {{ .Key }} {{ .Value }}
 install -D -m 644 one /etc/syncagent/templates/haproxy.cfg
 syncagent render /etc/syncagent/templates/haproxy.cfg /etc/haproxy/haproxy.cfg --service haproxy --on-change 'systemctl reload haproxy' --rollback --waves 1,all
 `
+		splitFile = `syncagent services remove haproxy
+sed -n '/^backend web/,$p' /etc/haproxy/haproxy.cfg > /etc/haproxy/backends.cfg
+sed -i '/^backend web/,$d' /etc/haproxy/haproxy.cfg
+syncagent get /config/haproxy/arguments > /etc/default/haproxy
+systemctl restart haproxy
+`
 	)
 	r.read(page,
-		example{begins: "syncagent acl show", on: "admin"},
+		addRules("@hosts /backends"),
 		r.entry("  registrations:"),
 		r.addEntries("admin: syncagent ls /backends/web --count | grep -x 3"),
 		example{begins: "admin$ syncagent ls"},
@@ -59,7 +65,7 @@ syncagent render /etc/syncagent/templates/haproxy.cfg /etc/haproxy/haproxy.cfg -
 		example{
 			begins: "  templates:", then: onEach(threeHosts, "curl -sS localhost:8080 | grep 'Welcome to nginx'"),
 			adapt: func(block string) string {
-				r.run("web3", oneFile+typedAgain(r.t, page, "syncagent services remove"))
+				r.run("web3", oneFile+splitFile)
 				others, settings, _ := strings.Cut(block, "- name: haproxy\n")
 				settings = strings.Replace(settings, "on_change: ", "on_change: cat /etc/haproxy/haproxy.cfg >>/etc/haproxy/loaded; ", 1)
 				r.entries = append(r.entries, others+"- name: haproxy\n      hold: 3s\n"+settings)
@@ -72,7 +78,6 @@ syncagent render /etc/syncagent/templates/haproxy.cfg /etc/haproxy/haproxy.cfg -
 			then: "web2: grep 40s /etc/haproxy/haproxy.cfg",
 		},
 		example{begins: "syncagent registrations pause", on: "web1 web3"},
-		example{begins: "syncagent services remove", except: "web3 has typed it before the entries"},
 	)
 	troubleBalancers(r)
 }

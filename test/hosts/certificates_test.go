@@ -116,7 +116,8 @@ func readCertificates(r *reader) {
 	mail := r.entry("  templates:\n    - name: mail")
 	mail.with = map[string]string{"exim4": "cron"}
 	r.read(page,
-		example{begins: "syncagent acl show", on: "admin"},
+		addRules("@hosts /certs/web"),
+		example{begins: "syncagent put /config/nginx", on: "admin"},
 		r.entry("  mirrors:\n    - name: certs"),
 		r.addEntries(""),
 		example{begins: "cat > /etc/letsencrypt/syncagent.ini", on: "web1"},

@@ -33,6 +33,16 @@ func (r *reader) addEntriesAsLinked() {
 	r.run(e.on, e.adapt(typedAgain(r.t, "docs/services.md", e.begins)))
 }
 
+// addRules returns the example of a block with rules that the admin adds with acl edit.
+func addRules(begins string) example {
+	return example{begins: begins, on: "admin", adapt: editPolicy}
+}
+
+// editPolicy returns the script that adds rules to the policy.
+func editPolicy(lines string) string {
+	return "cat >added-rules <<'END'\n" + lines + "END\nEDITOR='cat added-rules >>' syncagent acl edit"
+}
+
 var firstGroup = regexp.MustCompile(`(?m)^".*\n(?:(?: .*)?\n)*`)
 
 // withEntry edits a services file as docs/services.md says. A block that begins with the name of a list belongs to the first group.

@@ -189,7 +189,7 @@ func (s servers) readEtc(imported func()) {
 	apply := s.addEntries("")
 	apply.with = map[string]string{"--wait all": "--wait all --timeout 10m"}
 	s.read("docs/etc.md",
-		example{begins: "syncagent acl show", on: "admin"},
+		addRules("@hosts /etc"),
 		example{begins: "syncagent import", on: "web1", adapt: func(lines string) string { return s.selected(lines, "\n", " /etc/") }},
 		example{begins: "  mirrors:", adapt: func(block string) string {
 			imported()

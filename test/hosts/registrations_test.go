@@ -65,7 +65,7 @@ func TestRegistrations(t *testing.T) {
 // balanceShop types the recipe for backends, with @shop as the backends and @db as the balancers.
 func balanceShop(r *reader) {
 	const page = "docs/backends.md"
-	r.run("admin", typedAgain(r.t, page, "syncagent acl show"))
+	r.run("admin", editPolicy(typedAgain(r.t, page, "@hosts /backends")))
 	r.run("admin", typedAgain(r.t, page, "syncagent put /config/haproxy"))
 	entries := func(begins string) string {
 		_, list, _ := strings.Cut(typedAgain(r.t, page, begins), "\n")

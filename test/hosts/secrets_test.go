@@ -9,7 +9,7 @@ const hasPassword = "syncagent get /secrets/shop/db-password | cmp - /run/starte
 func readSecrets(r *reader) {
 	current := onEach(threeHosts, hasPassword)
 	r.read("docs/secrets.md",
-		example{begins: "syncagent acl show", on: "admin"},
+		addRules("@hosts /secrets/shop"),
 		example{begins: "openssl rand", on: "admin"},
 		r.entry("  mirrors:\n    - name: shop-secrets"),
 		r.addEntries(current+"web3: runuser -u shop cat /run/shop-secrets/db-password\nweb3: ! runuser -u nobody cat /run/shop-secrets/db-password"),
@@ -24,6 +24,8 @@ func readSecrets(r *reader) {
 		example{begins: "for dir in", on: "web4"},
 		example{begins: "age", except: "age is not on these hosts"},
 	)
+
+	r.run("admin", "syncagent acl can read /secrets/shop")
 
 	// The page's text gives a more valuable secret to a group.
 	web3 := strings.Fields(r.run("web3", "syncagent id"))[0]
