@@ -25,11 +25,7 @@ func TestManual(t *testing.T) {
 			begins: "web1$ syncagent import repo ", with: exits("--delete", 6),
 			before: "web1: mkdir -p repo/dist blog; touch repo/dist/{a,b,c} blog/{d,e,f}; syncagent import repo/dist /sites/shop; syncagent import blog /sites/blog",
 		},
-		example{begins: "web1$ syncagent import repo/dist", with: exits("--delete", 6)},
 		example{begins: "./generate-values", on: "web1", with: map[string]string{"./generate-values": "syncagent export /data -"}, then: "web2: syncagent get /generated/app.ini"},
-		example{begins: "web1$ mkdir -m 700", with: exits("import build /www", 6)},
-		example{begins: "web1$ chmod 640", with: exits("import data /data", 6)},
-		example{begins: "web1$ syncagent import data", then: "web2: syncagent ls -l /data/app.ini | grep 0644"},
 		example{
 			begins: "syncagent import ./site", on: "web1",
 			before: "web1: mkdir site; echo 1 >site/vendor-1.js; syncagent import site /site; rm site/*; head -c 400000 /dev/zero >site/vendor-2.js; echo 2 >site/index.html",
@@ -40,6 +36,12 @@ func TestManual(t *testing.T) {
 		example{begins: "env -i dash", on: "web1", before: `web1: printf 'DB_PORT=543\nDB_PORT=${DB_PORT}2\n' >.env; syncagent rm /app/DB_PORT`},
 		example{begins: "syncagent export /certs", on: "web1", before: "web1: echo key | syncagent put /certs/web/tls.key -", with: map[string]string{"ssh other tar -x": "tar -t"}, then: "web1: grep key certs/web/tls.key; test -s certs.tar.gz; test -s certs.jsonl"},
 		example{begins: "web1$ syncagent export /app"},
+	)
+	r.read("test/hosts/testdata/import-refusals.md",
+		example{begins: "web1$ syncagent import repo/dist", with: exits("--delete", 6)},
+		example{begins: "web1$ mkdir -m 700", with: exits("import build /www", 6)},
+		example{begins: "web1$ chmod 640", with: exits("import data /data", 6)},
+		example{begins: "web1$ syncagent import data", then: "web2: syncagent ls -l /data/app.ini | grep 0644"},
 	)
 	r.run("web1", `syncagent acl admit "$(syncagent id new deploy)" --group ''; syncagent acl show | sed '/^serial/a deploy /certs rw\ncn:grafana /certs read' >policy.txt
 syncagent acl apply policy.txt; echo new >tls.key`)
