@@ -20,30 +20,6 @@ const (
 	waitOnWeb1 = " --wait web1 --for triggered\n"
 )
 
-func readMirrorFiles(r *reader) {
-	r.read("docs/mirror-files.md",
-		example{begins: "web1$ syncagent put /conf/motd", then: "web1: grep Friday /etc/motd\nweb1: syncagent services remove motd"},
-		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: cat /srv/certs/tls.{crt,key}; test -L /srv/certs/.syncagent-data"},
-	)
-}
-
-func readMirrorCommands(r *reader) {
-	r.read("docs/mirror-commands.md",
-		example{
-			begins: "triggers:", on: "web1", with: map[string]string{"triggers:": "mirrors: [{" + appMirror + "}]\ntriggers:"},
-			then: "web1: syncagent put /config/app/triggered.ini one --wait web1 --for triggered; grep triggered.ini /srv/app/reloaded",
-		},
-		example{begins: "syncagent get", on: "web1", before: "web1: rm /srv/app/reloaded", then: "web1: grep app.ini /srv/app/reloaded"},
-		example{begins: "mirrors:", on: "web1"},
-	)
-}
-
-func readMirrorDrift(r *reader) {
-	r.each(onlyMirror(appMirror)+"web1: syncagent put /config/app/app.ini workers=2"+waitOnWeb1+"web1: echo edited >/srv/app/app.ini", r.run)
-	r.host("web1").soon("journalctl -u syncagent | grep 'a local edit was undone.*app.ini'; grep workers=2 /srv/app/app.ini")
-	r.read("docs/mirror-drift.md", example{begins: "mirrors:", on: "web1", then: "web1: syncagent status | grep mirror-paused"})
-}
-
 func readMirrorRules(r *reader) {
 	const wwwMirror = "name: www, prefix: /www, dir: /srv/www"
 	r.run("web1", `mkdir www; touch www/{index.html,a,b,c}; syncagent import www /www; install -d -o syncagent -g syncagent /srv/www

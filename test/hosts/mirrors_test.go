@@ -27,6 +27,20 @@ syncagent put /config/app/app.ini one`)
 			begins: "syncagent mirror /config/nginx", on: "web2", then: "web1: curl -sS web2:81 | grep good",
 			before: "web1: echo 'server { listen 81; return 200 good; }' | syncagent put /config/nginx/conf.d/app.conf -",
 		},
+		example{begins: "web1$ syncagent put /conf/motd", then: "web1: grep Friday /etc/motd\nweb1: syncagent services remove motd"},
+		example{begins: "mirrors:\n  - {name: certs", on: "web1", then: "web1: cat /srv/certs/tls.{crt,key}; test -L /srv/certs/.syncagent-data"},
+		example{
+			begins: "triggers:", on: "web1", with: map[string]string{"triggers:": "mirrors: [{" + appMirror + "}]\ntriggers:"},
+			then: "web1: syncagent put /config/app/triggered.ini one --wait web1 --for triggered; grep triggered.ini /srv/app/reloaded",
+		},
+		example{begins: "syncagent get", on: "web1", before: "web1: rm /srv/app/reloaded", then: "web1: grep app.ini /srv/app/reloaded"},
+		example{begins: "mirrors:\n  - {name: app", on: "web1"},
+		example{begins: "mirrors:\n  - {name: app", on: "web1", then: "web1: syncagent status | grep mirror-paused", adapt: func(paused string) string {
+			// Before the pause, the mirror reverts an edit.
+			r.each(onlyMirror(appMirror)+"web1: syncagent put /config/app/app.ini workers=2"+waitOnWeb1+"web1: echo edited >/srv/app/app.ini", r.run)
+			r.host("web1").soon("journalctl -u syncagent | grep 'a local edit was undone.*app.ini'; grep workers=2 /srv/app/app.ini")
+			return paused
+		}},
 	)
 	r.read("docs/checks.md",
 		example{begins: "web1$ syncagent mirror /scratch"},
@@ -36,10 +50,12 @@ syncagent put /config/app/app.ini one`)
 		},
 		example{begins: "web2$ syncagent put /config/lb"},
 	)
-	readMirrorFiles(r)
-	readMirrorCommands(r)
-	readMirrorDrift(r)
-	r.read("docs/mirror-services.md",
+	r.read("docs/services.md",
+		example{begins: "web1$ syncagent init --services", except: "TestServices types it"},
+		example{begins: "syncagent join", except: "TestServices types it"},
+		example{begins: "syncagent services edit", except: "TestServices types it"},
+		example{begins: "admin$ syncagent services show", except: "TestServices types it"},
+		example{begins: "admin$ sed", except: "TestServices types it"},
 		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", on: "web1"},
 		example{begins: "syncagent services remove", on: "web1", then: "web1: [ ! -e /etc/syncagent/services/mirror-web.yaml ] && [ -e /etc/ssl/web/tls.key ]"},
 	)

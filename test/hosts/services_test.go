@@ -62,6 +62,8 @@ func TestServices(t *testing.T) {
 		addsCertificates,
 		example{begins: "admin$ syncagent services show", then: all("grep -q timeout: " + settings)},
 		example{begins: "admin$ sed '0,/nginx -t", then: all("! grep wrong "+settings) + "web1: syncagent hosts | grep -c ' ok ' | grep 3"},
+		example{begins: "mkdir -p /etc/systemd/system/nginx.service.d", except: "TestMirrors types it"},
+		example{begins: "syncagent services remove", except: "TestMirrors types it"},
 	)
 	t.Log("the page took", time.Since(began).Round(time.Second))
 	counts := map[string]int{}
