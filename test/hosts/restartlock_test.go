@@ -60,7 +60,8 @@ func TestRestartLock(t *testing.T) {
 	}
 	r.read(lockPage,
 		example{begins: "apt install", on: threeHosts, with: map[string]string{"apt install": "dpkg -s"}},
-		example{begins: "syncagent acl admit", on: "admin"},
+		example{begins: "@etcd /etcd/{self}", on: "admin", saveAs: "etcd.rules"},
+		example{begins: "syncagent acl admit", on: "admin", with: map[string]string{"syncagent acl edit": "EDITOR='cat etcd.rules >>' syncagent acl edit"}},
 		example{begins: "openssl req", on: "admin"},
 		r.entry(`"@etcd":`),
 		r.addEntries(allHealthy),
