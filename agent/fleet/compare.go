@@ -74,17 +74,10 @@ func (q *Querier) Compare(ctx context.Context, r *connect.Request[apiv1.CompareR
 	}
 	for i, d := range list {
 		out.Paths = append(out.Paths, &apiv1.PathDifference{
-			Path: d.Path, Here: versionText(d.Here), There: versionText(d.There), Kind: differenceOf(d), Reason: reasons[i],
+			Path: d.Path, Here: kv.VersionText(d.Here), There: kv.VersionText(d.There), Kind: differenceOf(d), Reason: reasons[i],
 		})
 	}
 	return connect.NewResponse(out), nil
-}
-
-func versionText(v record.Version) string {
-	if v.IsZero() {
-		return ""
-	}
-	return v.String()
 }
 
 func differenceOf(d p2p.Difference) apiv1.DifferenceKind {

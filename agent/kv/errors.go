@@ -49,6 +49,14 @@ func ErrorOf(err error) *api.Error {
 	return api.ErrorOf(err)
 }
 
+// CodeOf returns the code of what ErrorOf returns, empty for nil.
+func CodeOf(err error) api.Code {
+	if err == nil {
+		return ""
+	}
+	return ErrorOf(err).Code
+}
+
 // BadRequest returns an error about wrong input.
 func BadRequest(format string, args ...any) error {
 	return api.Errorf(api.CodeBadRequest, format, args...)

@@ -246,3 +246,11 @@ func largeID(i *crdtstore.Item) []byte {
 	sum := sha256.Sum256(record.ChunkList{Size: uint64(i.Size), Chunks: i.Chunks}.Encode())
 	return sum[:]
 }
+
+// VersionText returns a version as a field of the API, which is empty for the zero version.
+func VersionText(v record.Version) string {
+	if v.IsZero() {
+		return ""
+	}
+	return v.String()
+}

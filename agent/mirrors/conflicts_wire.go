@@ -28,7 +28,7 @@ func (one *Mirror) askConflicts(ctx context.Context, r conflict.Request) ([]conf
 	q.Include, q.Exclude = r.Include, r.Exclude
 	api.RepairText(q)
 	answer, err := prepare(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Conflicts: q}})
-	if codeOf(err) == api.CodeDenied {
+	if kv.CodeOf(err) == api.CodeDenied {
 		return nil, errors.ErrUnsupported
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/agent/kv"
 	"syncagent/sync/mirror"
 )
 
@@ -82,7 +83,7 @@ func choose(name string, all []namesake, concerns func(namesake) (bool, error)) 
 	for _, one := range all {
 		concerned, err := concerns(one)
 		if err != nil {
-			return namesake{}, api.Errorf(codeOf(err), "%q fits several mirrors, and that of %s cannot be asked: %w", name, one.dir, err).
+			return namesake{}, api.Errorf(kv.CodeOf(err), "%q fits several mirrors, and that of %s cannot be asked: %w", name, one.dir, err).
 				WithHint("name the one that you mean by its directory")
 		}
 		if concerned {

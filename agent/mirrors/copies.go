@@ -11,6 +11,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/internal/erasure"
@@ -208,7 +209,7 @@ func (h *holder) ask(ctx context.Context, q *apiv1.MirrorCopiesQuestion) error {
 		return errServiceDown
 	}
 	result, err := h.do(ctx, &apiv1.MirrorCommand{Copies: q})
-	for err != nil && codeOf(err) == api.CodeBusy && pause.For(ctx, copiesAgain) {
+	for err != nil && kv.CodeOf(err) == api.CodeBusy && pause.For(ctx, copiesAgain) {
 		result, err = h.do(ctx, &apiv1.MirrorCommand{Copies: q})
 	}
 	switch {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -171,7 +172,7 @@ func (s *state) oldestWait(kind waitKind, before wait, now time.Time) (wait, boo
 	return next, true
 }
 
-func nameOfWait(p mirror.Planned) string { return p.Path + " " + versionText(p.Had) }
+func nameOfWait(p mirror.Planned) string { return p.Path + " " + kv.VersionText(p.Had) }
 
 // writtenAt returns the time of a version, and now for a removal.
 func writtenAt(v record.Version, now time.Time) time.Time {

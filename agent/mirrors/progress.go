@@ -6,6 +6,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/fleet"
+	"syncagent/agent/kv"
 	"syncagent/agent/rollout"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -188,7 +189,7 @@ func (one *Mirror) inText(path string) string {
 	case file.MadeOf == nil:
 		return ""
 	}
-	return cmp.Or(versionText(file.MadeOf[path]), api.NoFile)
+	return cmp.Or(kv.VersionText(file.MadeOf[path]), api.NoFile)
 }
 
 // stageOf returns how far a mirror is with the version in a question.

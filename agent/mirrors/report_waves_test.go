@@ -21,6 +21,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/fake"
+	"syncagent/agent/kv"
 	"syncagent/agent/source"
 	"syncagent/crdtstore"
 	"syncagent/internal/bubble"
@@ -155,7 +156,7 @@ func TestG14_WavesWithoutTheRightStillRemoveExpiredValues(t *testing.T) {
 				} else {
 					_, previewed := s.single().Preview(t.Context())
 					for _, err := range []error{previewed, s.single().Once(t.Context())} {
-						if codeOf(err) != api.CodeDenied || !strings.Contains(err.Error(), "the right `control`") {
+						if kv.CodeOf(err) != api.CodeDenied || !strings.Contains(err.Error(), "the right `control`") {
 							t.Errorf("it does not name the right: %v", err)
 						}
 					}
@@ -216,7 +217,7 @@ func TestConfirmationFailsIfAServiceDoesNotListWhatItHolds(t *testing.T) {
 		<-wake
 		service.finish(&apiv1.MirrorResult{Id: service.next().GetId()})
 	}()
-	if holds, err := service.holds(t.Context()); codeOf(err) != api.CodePrecondition {
+	if holds, err := service.holds(t.Context()); kv.CodeOf(err) != api.CodePrecondition {
 		t.Errorf("it holds {%v}: %v", holds, err)
 	}
 }

@@ -204,7 +204,7 @@ func (ask askAgent) Kept(ctx context.Context, listed []template.Listed) (kept []
 			question.Missing = append(question.Missing, asked)
 		}
 		answer, err := ask(ctx, &apiv1.ReportMirrorRequest{Prepare: question})
-		if codeOf(err) == api.CodeDenied { // nothing is known of other hosts, so expired values go
+		if kv.CodeOf(err) == api.CodeDenied { // nothing is known of other hosts, so expired values go
 			return nil, nil
 		}
 		if err != nil {

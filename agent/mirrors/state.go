@@ -7,6 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -80,7 +81,7 @@ func (f *fileState) live() string {
 	if f.Missing || f.Unmanaged {
 		return cmp.Or(f.inOldText, api.UnknownFile)
 	}
-	return cmp.Or(versionText(f.Version), api.NoFile)
+	return cmp.Or(kv.VersionText(f.Version), api.NoFile)
 }
 
 // runs reports whether the files of the mirror follow the store at present.

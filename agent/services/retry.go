@@ -75,7 +75,7 @@ func (s *setback) note(culprit *Definition, full bool, began, now time.Time) {
 		s.FullWait = min(max(4*s.FullWait, minFullRetry), maxFullRetry)
 	}
 	timeout := culprit.timeout()
-	if culprit.hasCommands() && now.Sub(began) >= timeout && timeout < maxStart {
+	if culprit.HasCommands() && now.Sub(began) >= timeout && timeout < maxStart {
 		if s.Timeouts == nil {
 			s.Timeouts = map[string]time.Duration{}
 		}
@@ -126,7 +126,7 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 	stages := append(slices.Collect(slices.Chunk(suspects, 1)), added)
 	idle := added
 	for _, stage := range stages {
-		later := slices.DeleteFunc(without(idle, stage), func(d Definition) bool { return !d.hasCommands() })
+		later := slices.DeleteFunc(without(idle, stage), func(d Definition) bool { return !d.HasCommands() })
 		began := time.Now()
 		err := h.startUnits(ctx, without(idle, later))
 		idle = later

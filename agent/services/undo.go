@@ -144,8 +144,8 @@ func (d *Definition) timeout() time.Duration {
 	return cmp.Or(time.Duration(d.AsMirror().Timeout), spec.DefaultTimeout)
 }
 
-// hasCommands reports whether the service may restart an application.
-func (d *Definition) hasCommands() bool {
+// HasCommands reports whether the service may restart an application.
+func (d *Definition) HasCommands() bool {
 	m := d.AsMirror()
 	return !m.Paused && (len(m.OnChange) > 0 || m.TriggersDir != "")
 }
@@ -157,7 +157,7 @@ func (d *Definition) hasCommandsOf(other *Definition) bool {
 
 // runCommands runs on_change and the triggers once. They are told that all below their paths has changed.
 func (d *Definition) runCommands(ctx context.Context) error {
-	if !d.hasCommands() {
+	if !d.HasCommands() {
 		return nil
 	}
 	o := trigger.Options{Prefix: d.From, Dir: rootOf(d.To)}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"syncagent/agent/api"
+	"syncagent/agent/kv"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -23,7 +24,7 @@ func (d policyDenialError) Unwrap() []error { return []error{d.error, mirror.Err
 // It has to ask the agent, because a refused certificate and the agent's own limits for its callers (local_rules) give the same error
 // code as the policy. Inside the agent no call is denied: a forbidden path is absent, and WithRights makes up for that.
 func (s Source) markDenial(ctx context.Context, path string, err error) error {
-	if s.Client == nil || codeOf(err) != api.CodeDenied {
+	if s.Client == nil || kv.CodeOf(err) != api.CodeDenied {
 		return err
 	}
 	answers, _ := s.Client.Known(ctx, knownRequest(map[string]record.Version{path: {}})) // if this fails too, err stays a plain failure

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/internal/pause"
 )
 
@@ -32,7 +33,7 @@ func (s Source) gaps(ctx context.Context, r *apiv1.ListRequest) (lacks *apiv1.Ga
 // Awaits implements template.Awaiter. It reports whether the agent knows of values below a prefix that have not arrived yet.
 func (s Source) Awaits(ctx context.Context, prefix string) (bool, error) {
 	gaps, err := s.gaps(ctx, &apiv1.ListRequest{Prefix: prefix, Names: true, Check: apiv1.Check_CHECK_ARRIVED})
-	if codeOf(err) == api.CodeDenied { // the agent fetches no values that it may not read
+	if kv.CodeOf(err) == api.CodeDenied { // the agent fetches no values that it may not read
 		return false, nil
 	}
 	return gaps.GetNotArrived() > 0, err
@@ -48,7 +49,7 @@ func AwaitFirstSync(ctx context.Context, s Source, log *slog.Logger) {
 	wasNew := false
 	for ctx.Err() == nil {
 		_, err := s.gaps(ctx, &apiv1.ListRequest{Paths: []string{"/first-sync"}}) // any path will do
-		switch code := codeOf(err); {
+		switch code := kv.CodeOf(err); {
 		case code == api.CodeNotArrived:
 			if logs && !wasNew {
 				log.Info("the files stay as they are until this host has finished its first sync")

@@ -14,6 +14,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -70,7 +71,7 @@ func (s Source) Fetch(ctx context.Context, versions map[string]record.Version, f
 		}
 		v := versions[path]
 		g.Go(func() error {
-			e, content, err := s.agent().Download(ctx, path, versionText(v))
+			e, content, err := s.agent().Download(ctx, path, kv.VersionText(v))
 			if err == nil {
 				defer content.Close() //nolint:errcheck // read only
 			}
@@ -79,7 +80,7 @@ func (s Source) Fetch(ctx context.Context, versions map[string]record.Version, f
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			switch code := codeOf(err); {
+			switch code := kv.CodeOf(err); {
 			case code == api.CodeNotFound:
 				return nil
 			case !v.IsZero() && (code == api.CodeBadRequest || code == api.CodeDenied):

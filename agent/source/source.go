@@ -87,14 +87,6 @@ func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 	return f, nil
 }
 
-// versionText returns a version as the API takes it, where an empty text means no version.
-func versionText(v record.Version) string {
-	if v.IsZero() {
-		return ""
-	}
-	return v.String()
-}
-
 // timeOf converts a time of the API. It returns the zero time for a field that is absent.
 func timeOf(t *timestamppb.Timestamp) time.Time {
 	if t == nil {

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/internal/record"
 	"syncagent/sync/template"
 )
@@ -194,7 +195,7 @@ func (r *cacheReader) ask(what read, call func() error) error {
 	}
 	r.asked = true
 	err := call()
-	if codeOf(err) == api.CodeDenied {
+	if kv.CodeOf(err) == api.CodeDenied {
 		r.cache.denied[what] = err
 	} else if err != nil {
 		r.failed = true

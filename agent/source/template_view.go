@@ -134,7 +134,7 @@ func (s Source) cursor(ctx context.Context) (string, error) {
 	if errors.Is(err, errStopList) {
 		err = nil
 	}
-	if codeOf(err) == api.CodeDenied && s.Prefix != "" && s.hasText != nil && s.hasText() {
+	if kv.CodeOf(err) == api.CodeDenied && s.Prefix != "" && s.hasText != nil && s.hasText() {
 		s.Prefix = ""
 		return s.cursor(ctx)
 	}

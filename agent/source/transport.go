@@ -10,7 +10,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/agent/kv"
 )
 
 // transport carries the calls of a Source to the agent. There are three: kv.Direct inside the agent, overHTTP in other processes, and
@@ -36,14 +35,6 @@ type transport interface {
 
 // errStopList is what a callback returns to end a list early, because the start of the answer has all that it needs.
 var errStopList = errors.New("the rest of the list is not needed")
-
-// codeOf returns the API's code for an error of any transport. It is empty for nil.
-func codeOf(err error) api.Code {
-	if err == nil {
-		return ""
-	}
-	return kv.ErrorOf(err).Code
-}
 
 // overHTTP is the transport of a mirror or template that runs outside the agent. The client has the methods that are missing here.
 type overHTTP struct{ *client.Client }

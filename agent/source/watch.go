@@ -6,6 +6,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/sync/mirror"
 )
 
@@ -38,7 +39,7 @@ func (s Source) Watch(ctx context.Context, prefix, cursor string, fn func(mirror
 			Incoming: e.GetIncoming(),
 		})
 	}, reached)
-	if codeOf(err) == api.CodeBadCursor {
+	if kv.CodeOf(err) == api.CodeBadCursor {
 		return fmt.Errorf("%w: %w", mirror.ErrReset, err)
 	}
 	return s.markDenial(ctx, prefix, err)

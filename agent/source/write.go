@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/kv"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -27,7 +28,7 @@ func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version,
 	}
 	w, err := s.agent().Write(ctx, ops, edits[0].Content)
 	puts := slices.ContainsFunc(edits, func(e mirror.Edit) bool { return !e.Delete })
-	if codeOf(err) == api.CodeDiskFull && !puts { // ErrRefused fails only these paths, so the mirror still takes changes of other hosts
+	if kv.CodeOf(err) == api.CodeDiskFull && !puts { // ErrRefused fails only these paths, so the mirror still takes changes of other hosts
 		return record.Version{}, fmt.Errorf("%w: %w; or delete the value with syncagent rm", mirror.ErrRefused, err)
 	}
 	if err != nil {
@@ -81,7 +82,7 @@ func (s Source) warn(text string, paths []string) {
 // editError wraps an error of the API in the error of package mirror that says what to do about the edit. It returns other errors
 // as they are, and the mirror retries the write after those.
 func editError(err error) error {
-	switch codeOf(err) {
+	switch kv.CodeOf(err) {
 	case api.CodePrecondition:
 		return fmt.Errorf("%w: %w", mirror.ErrConflict, err)
 	case api.CodeTooLarge:
@@ -96,7 +97,7 @@ func editError(err error) error {
 
 // opOf converts an edit to a put or a delete of the API.
 func opOf(e *mirror.Edit) *apiv1.Op {
-	shown := versionText(e.Shown)
+	shown := kv.VersionText(e.Shown)
 	if e.Delete {
 		return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: e.Path, AllowMissing: true, IfVersion: shown}}}
 	}

@@ -169,13 +169,7 @@ func (e edit) changesVerdict() bool {
 }
 
 // reloads reports whether the trial of an edit runs the command of its service.
-func (e edit) reloads() bool { return e.next != nil && runsCommand(e.next) && e.changesFiles() }
-
-// runsCommand reports whether a service runs a command when its files change.
-func runsCommand(d *services.Definition) bool {
-	m := d.AsMirror()
-	return !m.Paused && (len(m.OnChange) > 0 || m.TriggersDir != "")
-}
+func (e edit) reloads() bool { return e.next != nil && e.next.HasCommands() && e.changesFiles() }
 
 // Reloads returns Plan.Reloads for the file in force, if the policy of which next tells moves hosts between groups.
 func Reloads(ctx context.Context, env *cli.Env, next policyedit.Policies) (map[string]bool, error) {
@@ -200,7 +194,7 @@ func reloads(running runningFiles, policy *cli.Policy, file *services.File) map[
 	names, hosts := map[string]bool{}, services.HostsOf(policy)
 	registrations := changedRegistrations(running, hosts, file)
 	listsOne := func(d services.Definition) bool {
-		return runsCommand(&d) && slices.ContainsFunc(registrations, func(path string) bool { return mayList(&d, path) })
+		return d.HasCommands() && slices.ContainsFunc(registrations, func(path string) bool { return mayList(&d, path) })
 	}
 	present := map[record.PublicKey]services.Host{}
 	for _, h := range running.hosts {

@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/rogpeppe/go-internal/diff"
+
+	"syncagent/agent/batch"
 )
 
 // MaxText is the size of the largest value whose lines are compared.
@@ -91,13 +93,13 @@ func Compare(path string, before, after Side, reveal bool) *Difference {
 	case !before.exists:
 		d.Change = "added"
 		if after.Mode != 0 {
-			d.NewMode = modeText(after.Mode)
+			d.NewMode = batch.ModeText(after.Mode)
 		}
 	case !after.exists:
 		d.Change = "deleted"
 	default:
 		if before.Mode != after.Mode {
-			d.OldMode, d.NewMode = modeText(before.Mode), modeText(after.Mode)
+			d.OldMode, d.NewMode = batch.ModeText(before.Mode), batch.ModeText(after.Mode)
 		}
 		if after.Expires && !before.Expires {
 			d.Expiry = "added"
@@ -123,13 +125,6 @@ func Compare(path string, before, after Side, reveal bool) *Difference {
 		_, d.Diff, _ = strings.Cut(string(lines), "\n") // the first line repeats the labels
 	}
 	return &d
-}
-
-func modeText(mode uint32) string {
-	if mode == 0 {
-		return "default"
-	}
-	return fmt.Sprintf("%04o", mode)
 }
 
 // String returns a line that names the change, followed by the unified diff.
