@@ -192,7 +192,7 @@ func (p *erasurePlanner) add(plan erasure.PathPlan, slots []*view.Slot) error {
 			plan.Newer++
 		}
 	}
-	if err := p.addFloor(&plan, latest, slots); err != nil {
+	if err := p.addFloor(&plan, latest); err != nil {
 		return err
 	}
 	plan = p.finish(plan, slots)
@@ -219,7 +219,7 @@ func (p *erasurePlanner) checkKnown(path string, latest *view.Slot) error {
 }
 
 // addFloor adds the version that decides a path as its floor. Without one, hosts still have to confirm the floor of an earlier order.
-func (p *erasurePlanner) addFloor(plan *erasure.PathPlan, latest *view.Slot, slots []*view.Slot) error {
+func (p *erasurePlanner) addFloor(plan *erasure.PathPlan, latest *view.Slot) error {
 	floor, expired := p.n.erasures.Floor(plan.Key)
 	if latest != nil {
 		if err := p.n.describe(latest); err != nil {
@@ -270,7 +270,7 @@ func (p *erasurePlanner) addIfEmpty(path string, recursive bool) error {
 			return err
 		}
 	}
-	err := p.addFloor(&plan, nil, nil)
+	err := p.addFloor(&plan, nil)
 	p.finish(plan, nil)
 	return err
 }

@@ -237,7 +237,7 @@ func (s setting) listOf(text string) []string {
 	ofEntry := strings.Contains(s.key, "[")
 	separated := !ofEntry || s.tag.Get("is") == "waves"
 	if separated && strings.Contains(text, ",") {
-		return ParseList(text)
+		return usertext.List(text)
 	}
 	return []string{text}
 }

@@ -96,7 +96,7 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 	if i.held != nil && !i.DryRun {
 		return i.held
 	}
-	if err := i.checkGone(ctx, gone); err != nil {
+	if err := i.checkGone(gone); err != nil {
 		return err
 	}
 	for _, path := range gone {

@@ -86,7 +86,7 @@ func (i *Importer) checkDepth(ctx context.Context, in Input) error {
 }
 
 // checkGone judges the paths that --delete is about to delete.
-func (i *Importer) checkGone(ctx context.Context, gone []string) error {
+func (i *Importer) checkGone(gone []string) error {
 	s, err := i.census.findShift(gone)
 	switch {
 	case err != nil:

@@ -188,11 +188,10 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 	return one, err
 }
 
-// TemplateSource returns the text of a template as the content of a file. Memory is a file for what it was made of; empty: it is
-// forgotten.
-func TemplateSource(tc *config.TemplateConfig, file string, store template.Store, memory string) *template.Source {
+// TemplateSource returns the text of a template as the content of a file. It keeps no record of the values in that text.
+func TemplateSource(tc *config.TemplateConfig, file string, store template.Store) *template.Source {
 	o := templateOptions(tc, file)
-	o.Memory, o.Once = memory, true
+	o.Once = true
 	return template.NewSource(store, o)
 }
 

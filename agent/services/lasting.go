@@ -53,7 +53,7 @@ func (d *Definition) store(env *Env) namedStore {
 func (d *Definition) source(store template.Store) *template.Source {
 	t := *d.template()
 	t.Prefix, t.FileMode, t.StrictExpiry = d.Prefix(), 0, spec.Unset // only the text counts
-	return mirrors.TemplateSource(&t, d.To, store, "")
+	return mirrors.TemplateSource(&t, d.To, store)
 }
 
 // lastingText renders a template as if all values with a TTL had expired.

@@ -30,7 +30,7 @@ func checkRendering(ctx context.Context, env *cli.Env, t *config.TemplateConfig,
 		return nil
 	}
 	reads := &recordedReads{Store: store}
-	_, _ = mirrors.TemplateSource(t, t.Destination, reads, "").Render(ctx) // the rendering that counts reports what is wrong
+	_, _ = mirrors.TemplateSource(t, t.Destination, reads).Render(ctx) // the rendering that counts reports what is wrong
 	for paths := range slices.Chunk(reads.paths, api.MaxListed) {
 		if err := env.CheckArrived(ctx, "/", paths...); err != nil {
 			return err

@@ -110,7 +110,7 @@ func noteClosedByTemplate(env *cli.Env, t *config.TemplateConfig, source *templa
 func checkServiceMode(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) error {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	source := mirrors.TemplateSource(t, file, store, "")
+	source := mirrors.TemplateSource(t, file, store)
 	_, allowed, err := source.RenderWithMode(ctx)
 	if errors.Is(err, template.ErrMode) {
 		return api.Errorf(api.CodePrecondition, "%w", err)

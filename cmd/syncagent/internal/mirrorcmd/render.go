@@ -179,7 +179,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if err := checkRendering(ctx, env, t, store); err != nil {
 		return err
 	}
-	source := mirrors.TemplateSource(t, t.Destination, store, "")
+	source := mirrors.TemplateSource(t, t.Destination, store)
 	text, mode, err := source.RenderWithMode(ctx)
 	if err != nil {
 		return renderFailure(err, f)

@@ -54,7 +54,7 @@ func ParseMode(what, text string) (*uint32, error) {
 		return nil, cli.Usagef("%s %v", what, err)
 	}
 	bits, err := api.ParseMode(text)
-	if err != nil || bits == 0 {
+	if err != nil {
 		return nil, cli.Usagef("%s: want permission bits in octal such as 0600, at most 0777, or default", what)
 	}
 	return new(uint32(bits)), nil
