@@ -56,7 +56,7 @@ func New(log *slog.Logger) *Alarms {
 // is logged.
 func (a *Alarms) Raise(code, subject, message string) { a.RaiseFor("", code, subject, message) }
 
-// RaiseFor is Raise with the advice for one of the alarm's causes, see package cause.
+// RaiseFor is Raise with the advice for one of the alarm's causes, see package alarmcode.
 func (a *Alarms) RaiseFor(why, code, subject, message string) {
 	hint := alarmcode.Hint(code, why)
 	a.mu.Lock()

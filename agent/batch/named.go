@@ -10,7 +10,7 @@ const MaxNamed = 10
 
 // Named counts any number of paths, and names the first of them in a message.
 type Named struct {
-	First []string // up to maxNamedPaths
+	First []string // up to MaxNamed
 	Count int
 }
 

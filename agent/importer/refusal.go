@@ -20,7 +20,7 @@ type refusals struct {
 	unknown string // the first path
 
 	closed batch.Named // public values that would become private
-	causes []string    // the files and directories that are private, up to maxNamedPaths
+	causes []string    // the files and directories that are private, up to batch.MaxNamed
 
 	exposed  batch.Named // new values that only the top directory protects
 	existing bool        // the input also has paths that exist

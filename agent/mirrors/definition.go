@@ -101,7 +101,7 @@ func namesOfHost(c *config.Config) (names []string) {
 	return slices.Compact(names)
 }
 
-// hostNames returns all that this host is called. Some may be empty.
+// hostNames returns all names of this host. Some may be empty.
 func (s *Set) hostNames() []string {
 	alias, _ := s.name.see("") // Run keeps it up to date
 	return slices.Concat([]string{alias}, s.otherNames)

@@ -10,7 +10,7 @@ import (
 )
 
 // When a host reboots or its package is upgraded, systemd stops its services before its agent. A wait that asked in between would fail for
-// a service that is about to return. So the last report of such a service has the cause HostStops. The agent cannot find that out
+// a service that is about to return. So the last report of such a service has CauseHostStops. The agent cannot find that out
 // itself: without root it reaches systemd only through D-Bus, which may have stopped already.
 
 // shutdownWait limits the question to systemd, and then the time for the last report. The agent may hold the one before for reportHeld.

@@ -19,7 +19,7 @@ type Kind struct {
 	OwnRule bool // configs/alerts.yml has a rule for it alone, with further conditions
 	// Means must be true whatever the cause, because the status page shows it alone. Possible causes belong in Detail, which may be empty.
 	Means, Detail string
-	// Hint says what to do, and ByCause what to do about one of several causes, see package cause. Every caller sees both, so they name no path.
+	// Hint says what to do, and ByCause what to do about one of several causes, see cause.go. Every caller sees both, so they name no path.
 	Hint    string
 	ByCause map[string]string
 }

@@ -1,7 +1,7 @@
 package alarmcode
 
 // The causes of alarms that have several. The part that finds a problem knows its cause, and the table has the advice for each.
-// CauseServices send these words to their agent, so they are stable; an unknown one gets the alarm's general advice.
+// Services send these words to their agent, so they are stable; an unknown one gets the alarm's general advice.
 
 // CauseTurn is the cause of a mirror that syncs only because a change waits for its turn. Nothing has failed, and nothing is stopped.
 const CauseTurn = "turn"

@@ -2517,8 +2517,8 @@ type FileUse struct {
 	Rollouts bool `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
 	// A rollout has reached the host, but is not known to have changed the text of this template by these paths. Its success proves nothing.
 	SameText bool `protobuf:"varint,5,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
-	// Equal for mirrors with the same commands, template and waves, as progress.Definition; 0: it does not say. Callers of the API can
-	// compare only those of one response.
+	// A digest of the commands, template and waves of the mirror (progress.Definition), or 0 if that is unknown. Callers of the API get it
+	// hashed with a secret key of the agent, so they must not compare digests from different responses.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
 	// For each of the paths, the version that is in the file: "-" if there is none, and "?" if that is not known. Hosts of 0.9.0 send none.
 	Live          []string `protobuf:"bytes,6,rep,name=live,proto3" json:"live,omitempty"`
@@ -13279,7 +13279,7 @@ type ReportMirrorResponse struct {
 	Lifted []*WaitingValue `protobuf:"bytes,41,rep,name=lifted,proto3" json:"lifted,omitempty"`
 	// To prepare with lock.
 	Lock *LockAnswer `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
-	// What this host is called, which does not count in the definition of a mirror. Agents of 0.9.0 send none.
+	// The names of this host. A service masks them when it computes the definition of its mirror. Agents of 0.9.0 send none.
 	HostNames     []string `protobuf:"bytes,146,rep,name=host_names,json=hostNames,proto3" json:"host_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

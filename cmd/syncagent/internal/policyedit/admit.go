@@ -21,7 +21,7 @@ const (
 type AdmitOptions struct {
 	AdminKey          string
 	Groups            []string
-	GroupGiven        bool // else groups has only the default
+	GroupGiven        bool // else Groups has only the default
 	All, Replace, Yes bool
 	Drop              bool
 

@@ -408,7 +408,7 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	return nil
 }
 
-// findAuthor is findKey for a word that may also be the former name of a revoked key.
+// findAuthor is FindKey for a word that may also be the former name of a revoked key.
 func findAuthor(ctx context.Context, env *cli.Env, p *cli.Policy, word string) (record.PublicKey, error) {
 	revoked, err := revokedBefore(ctx, env, p, word)
 	if err == nil && !revoked.IsZero() {

@@ -22,7 +22,7 @@ type release struct {
 	text     []byte
 	serial   uint64
 	edition  uint64
-	same     *services.Signed  // the file in force, if it has this text and the hosts have no use for it once more
+	same     *services.Signed  // the file in force, if it has this text and no host needs to try it again
 	groups   []string          // that get a copy
 	rules    []string          // that the policy needs first
 	replaces map[string]string // the versions that the copies must still have, by path; nil: it replaces any file

@@ -36,7 +36,7 @@ type HaltError struct {
 	Unbound bool   // a new directory has the name, without the bind mount that made the old one writable
 }
 
-// CauseOf returns the cause of a halt, see package cause.
+// CauseOf returns the cause of a halt, see package alarmcode.
 func CauseOf(err error) string {
 	halt, ok := errors.AsType[*HaltError](err)
 	switch {
