@@ -2,6 +2,9 @@ package host
 
 import (
 	"context"
+	"net"
+	"os"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
@@ -10,7 +13,21 @@ import (
 
 // Notify sends a state such as "READY=1" to the service manager, see sd_notify(3). Without one it does nothing.
 // Errors are not reported: the service manager notices what it missed, and nobody else could do anything about them.
-func Notify(state string) { _, _ = daemon.SdNotify(false, state) }
+//
+// It gives up after a second. daemon.SdNotify would block for as long as the socket is full, and keep the agent from stopping.
+func Notify(state string) {
+	address := os.Getenv("NOTIFY_SOCKET")
+	if address == "" {
+		return
+	}
+	conn, err := net.Dial("unixgram", address)
+	if err != nil {
+		return
+	}
+	_ = conn.SetWriteDeadline(time.Now().Add(time.Second))
+	_, _ = conn.Write([]byte(state))
+	_ = conn.Close()
+}
 
 // Watchdog tells the service manager that this process is alive, if it wants to hear that, until ctx ends. It is silent while
 // hangs reports true: then the service manager restarts the process.

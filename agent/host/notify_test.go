@@ -2,8 +2,10 @@ package host
 
 import (
 	"context"
+	"errors"
 	"net"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,4 +70,29 @@ func TestWatchdogSpeaksBetweenSlowSteps(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// TestNotifyGivesUpOnAFullSocket holds that a service manager which reads nothing cannot keep the agent from stopping.
+func TestNotifyGivesUpOnAFullSocket(t *testing.T) {
+	socket := &net.UnixAddr{Name: filepath.Join(t.TempDir(), "n"), Net: "unixgram"}
+	manager, err := net.ListenUnixgram(socket.Net, socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer manager.Close()
+	for full := false; !full; { // each sender is new, so that its own buffer is not the limit
+		sender, err := net.DialUnix(socket.Net, nil, socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		raw, _ := sender.SyscallConn()
+		_ = raw.Control(func(fd uintptr) { _, err = syscall.Write(int(fd), []byte("WATCHDOG=1")) })
+		sender.Close()
+		full = errors.Is(err, syscall.EAGAIN)
+		if err != nil && !full {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("NOTIFY_SOCKET", socket.Name)
+	Notify("STOPPING=1")
 }
