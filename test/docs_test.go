@@ -63,7 +63,7 @@ func TestDocumentLinks(t *testing.T) {
 func TestPrintedLinks(t *testing.T) {
 	answers := map[string][]string{
 		"README.md":             {"](docs/guide.md"},
-		"docs/alarms.md":        {"](operations.md#respond-to-an-alarm)"},
+		"docs/alarms.md":        {"](troubleshooting.md#respond-to-an-alarm)"},
 		"docs/backends.md":      {"# Register a backend\n", "safeLs"},
 		"docs/certificates.md":  {"acme-hook", "/certs/web"},
 		"docs/containers.md":    {"# Check a change in a container\n", "docker kill", "podman restart", "fsGroup"},
@@ -74,8 +74,8 @@ func TestPrintedLinks(t *testing.T) {
 		"docs/mirror-files.md":  {"swap: directory"},
 		"docs/mirrors.md":       {"#update-several-files-atomically)"},
 		"docs/monitoring.md":    {"alerts.yml"},
-		"docs/oncall.md":        {"# A host is stolen\n"},
-		"docs/operations.md":    {"| how urgent |"},
+		"docs/oncall.md":        {"# A host is stolen\n", "# Freeze and thaw all hosts\n"},
+		"docs/operations.md":    {"# Respond to an alarm\n"},
 		"docs/policy.md":        {"# Revoke a host\n"},
 		"docs/recovery.md":      {"# No host has a value\n", "store.damaged-", "# One identity runs twice\n", "separate network"},
 		"docs/reference.md":     {"# Configuration\n"},

@@ -36,7 +36,7 @@ type unaskedResult struct {
 	probeFails  bool
 }
 
-// The rows are those of "Changes that bypass checks and waves" in docs/mirror-rules.md.
+// The rows are those of "Changes that bypass checks and waves" in docs/mirrors.md.
 func unaskedCases() []unaskedCase {
 	const all, needsEdit, stays = "crt=0 key=0 logo=0 site=good", "! has site=good", "the edit stays"
 	edit := editing("site=good", "site=mine")

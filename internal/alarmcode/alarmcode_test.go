@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the alarms into docs/alarms.md, docs/operations.md and configs/alerts.yml")
+var update = flag.Bool("update", false, "write the alarms into docs/alarms.md, docs/troubleshooting.md and configs/alerts.yml")
 
 func TestTable(t *testing.T) {
 	seen := map[string]bool{}
@@ -60,7 +60,7 @@ func TestGeneratedManual(t *testing.T) {
 		fmt.Fprintf(rows, "| %s | %s |\n", quoted(func(other Kind) bool { return other.Urgency == k.Urgency }), k.Urgency.Text)
 	}
 	const tableAfter = `(?m)^\| %s \|\n\|[-|]+\n((?:\|.*\n)+)`
-	generate(t, "../../docs/operations.md", map[string]string{
+	generate(t, "../../docs/troubleshooting.md", map[string]string{
 		fmt.Sprintf(tableAfter, `alarms \| how urgent`): now.String() + today.String() + "| all others | on the next working day |\n",
 	})
 	generate(t, "../../docs/alarms.md", map[string]string{

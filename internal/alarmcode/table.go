@@ -6,7 +6,7 @@ var (
 	filesNeeded   = Urgency{Pages: true, Text: "now, if an application on that host needs the new files"}
 	readsAgain    = Urgency{Pages: true, Text: "now: a revoked or retired host can read again"}
 	lastDay       = Urgency{Pages: true, Text: "now, if the certificate has less than a day left"}
-	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](oncall.md#a-host-is-stolen)"}
+	maybeStolen   = Urgency{Pages: true, Text: "now, if a host may have been stolen or copied: [revoke its key](runbooks.md#a-host-is-stolen)"}
 	unusable      = Urgency{Text: "today: the host cannot read or write. A new host has this alarm until it is admitted"}
 	oldFiles      = Urgency{Text: "today: the host works with old files, and a renewal may be stuck"}
 	checkDisk     = Urgency{Text: "today: check the disk of that host. The host fetches what it can from the others"}
@@ -380,14 +380,14 @@ var (
 	})
 	MirrorUnchecked = define(Kind{
 		Code:   "mirror-unchecked",
-		Means:  "a mirror or template of 0.7.0 or earlier has put files in place that its check could not see",
+		Means:  "before an upgrade, a mirror or template put files in place that its check could not see",
 		Detail: "A wait for its files or commands fails, and waves do not count this host",
 		Hint:   "run the check by hand; once the mirror runs a later release, the next change that passes the check ends the alarm",
 	})
 	MirrorTooOpen = define(Kind{
 		Code:  "mirror-too-open",
 		Means: "more users can read or write some files than `file_mode` or a private directory allows",
-		Detail: "Possible causes: 0.9.0 or earlier has written a file with a stored mode that is wider than `file_mode`; or a published value is " +
+		Detail: "Possible causes: an upgrade has left a file with a stored mode that is wider than `file_mode`; or a published value is " +
 			"public, and only a directory protects its file. The mirror keeps working",
 		Hint: "the message names the first file, how to close it, and how to keep it open; replace a secret that others may have read",
 	})

@@ -131,7 +131,7 @@ func TestParseWaitsForTurn(t *testing.T) {
 }
 
 func TestManualHasTheWordsOfEveryWait(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/mirror-rules.md")
+	manual, err := os.ReadFile("../../docs/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -82,6 +82,16 @@ func textOf(t *testing.T, file string) string {
 	return string(text)
 }
 
+// cutPage returns the text of a document before and after a heading, so that two tests can type all of it between them.
+func cutPage(t *testing.T, file, heading string) (before, after string) {
+	t.Helper()
+	before, after, found := strings.Cut(textOf(t, file), "\n"+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no heading %q", file, heading)
+	}
+	return before, after
+}
+
 // readText types all blocks of a text, which is a document or a part of it.
 func (r *reader) readText(file, text string, examples []example) {
 	r.t.Helper()

@@ -32,7 +32,8 @@ syncagent put /config/shop/shop.ini old --wait all`)
 		name := strings.Fields(r.host("web1").soon("syncagent hosts /config/shop/shop.ini 2>/dev/null | grep -E '^web.* yes +yes'"))[0]
 		return strings.NewReplacer("web1", name, name, "web1").Replace(block)
 	}
-	r.read("docs/mirror-rules.md",
+	_, ofMirrors := troubleshooting(r.t)
+	r.readText(troubleshootingPage, ofMirrors, []example{
 		example{
 			begins: "web1$ syncagent rm -r", then: "web1: test -e /srv/www/index.html",
 			before: onlyMirror(wwwMirror) + until("syncagent status | grep '/srv/www: ok, 4 files'"),
@@ -46,5 +47,5 @@ syncagent put /config/shop/shop.ini old --wait all`)
 				onlyMirror(wwwMirror) + until("syncagent status | grep mirror-halted"),
 		},
 		example{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all --for stored", adapt: first},
-	)
+	})
 }

@@ -60,7 +60,8 @@ echo 'keeps the mirror from holding the removal of its last file' >nginx/README;
 syncagent import nginx /config/nginx --key deploy.key --wait all`)
 	r.run("web1", services+"; rm /etc/syncagent/admin.key; date -u +%FT%T.%3NZ >good-at")
 	r.host("web1").login = "export SYNCAGENT_ADMIN_KEY=fleet/admin.key\n"
-	r.read("docs/oncall.md",
+	incidents, _ := runbooks(t)
+	r.readText(runbooksPage, incidents, []example{
 		example{
 			begins: "syncagent rm", on: "web1", with: map[string]string{"erase": "erase -y"},
 			before: "web1: printf misplaced | syncagent put /config/db-password - --wait all\nweb3: grep -rq misplaced /var/lib/syncagent",
@@ -101,5 +102,5 @@ syncagent import nginx /config/nginx --key deploy.key --wait all`)
 			begins: "syncagent id new", on: "web1",
 			then: "web1: ! syncagent acl invite @hosts --admin-key fleet/admin.key\nweb1: " + writes("last") + loaded + serve("web1 web2", "last"),
 		},
-	)
+	})
 }

@@ -7,7 +7,13 @@ import (
 	"syncagent/internal/testkit"
 )
 
-const routinePage = "docs/routine.md"
+const runbooksPage = "docs/runbooks.md"
+
+// runbooks returns the two parts of the page. TestOnCall types the first, and TestRoutine the second.
+func runbooks(t *testing.T) (incidents, routine string) {
+	t.Helper()
+	return cutPage(t, runbooksPage, "## Applications")
+}
 
 // Scripts that make what a reader of the page has already.
 const (
@@ -38,13 +44,13 @@ func withEditor(command string) map[string]string {
 // inText returns a command that the page gives in a sentence or a table.
 func inText(r *reader, command string) string {
 	r.t.Helper()
-	if !strings.Contains(textOf(r.t, routinePage), "`"+command+"`") {
-		r.t.Fatalf("%s does not have the command %q", routinePage, command)
+	if !strings.Contains(textOf(r.t, runbooksPage), "`"+command+"`") {
+		r.t.Fatalf("%s does not have the command %q", runbooksPage, command)
 	}
 	return command
 }
 
-// TestRoutine types the page on the guide's fleet, from the admin's machine, and ends with hosts that serve without syncagent.
+// TestRoutine types the routine work on the guide's fleet, from the admin's machine, and ends with hosts that serve without syncagent.
 func TestRoutine(t *testing.T) {
 	testkit.Slow(t)
 	r := network(t, 6, 0)
@@ -58,11 +64,12 @@ func TestRoutine(t *testing.T) {
 		return func(block string) string { steps(r); return block }
 	}
 	const served = "curl -sSk https://localhost/ | grep welcome"
-	r.read(routinePage,
+	_, routine := runbooks(t)
+	r.readText(runbooksPage, routine, []example{
 		example{begins: "syncagent acl admit web2", on: "admin", before: "admin: mkdir shop; echo first >shop/shop.ini"},
 		example{begins: "syncagent acl edit", on: "admin", with: withEditor("echo " + inText(r, "@shop /apps/shop read") + " >>")},
 		r.entry(`"@shop":`),
-		r.addEntries(onEach("web2 web3", "grep first /run/started-with")+"web1: test ! -e /etc/shop"),
+		r.addEntries(onEach("web2 web3", "grep first /run/started-with") + "web1: test ! -e /etc/shop"),
 
 		example{begins: "syncagent import units", on: "admin", before: "admin: " + hasUnits},
 		r.entry("  mirrors:\n    - name: units"),
@@ -108,7 +115,7 @@ func TestRoutine(t *testing.T) {
 			then:   onEach(threeHosts, "grep /run/token found; grep /etc/cron.d/nightly found"),
 		},
 		example{begins: "apt purge", on: threeHosts, with: map[string]string{"purge": "purge -y"}, then: onEach(threeHosts, served+"; grep secret /run/token/value")},
-	)
+	})
 	reboot(r, "web3")
 	r.host("web3").soon(served + "; systemctl is-active report.timer; ! command -v syncagent")
 }
@@ -135,8 +142,8 @@ func lookAtFleet(r *reader) {
 	} {
 		r.host("admin").soon(inText(r, command) + " >said; grep -F " + want + " said")
 	}
-	r.run("admin", "{\n"+typedAgain(r.t, routinePage, "syncagent ls /")+"} >said; grep '^/config/nginx/tls/www.crt notAfter=' said")
-	r.host("admin").soon(typedAgain(r.t, routinePage, "hosts="))
+	r.run("admin", "{\n"+typedAgain(r.t, runbooksPage, "syncagent ls /")+"} >said; grep '^/config/nginx/tls/www.crt notAfter=' said")
+	r.host("admin").soon(typedAgain(r.t, runbooksPage, "hosts="))
 }
 
 // deployWithoutWeb1 lets web2 serve the admin's machine too, and stops the agent of web1 for one write.
@@ -151,7 +158,7 @@ func deployWithoutWeb1(r *reader, block string) {
 
 	r.run("web1", "systemctl stop syncagent")
 	r.host("admin").soon("syncagent put /config/release 2 --wait connected")
-	r.run("admin", "(\n"+typedAgain(r.t, routinePage, "hosts=")+") >said || code=$?; test $code = 2; grep web1 said")
+	r.run("admin", "(\n"+typedAgain(r.t, runbooksPage, "hosts=")+") >said || code=$?; test $code = 2; grep web1 said")
 	r.run("web1", "systemctl start syncagent")
 	r.eachSoon(allOK)
 }
