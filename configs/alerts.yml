@@ -1,6 +1,6 @@
 # Alert rules for Prometheus. Scrape api.http of every agent as job "syncagent". Each description says what to do.
 #
-# Alarms that docs/operations.md calls "now" have the severity page. One cause gives one page. If one value or one host can raise an
+# Alarms that docs/troubleshooting.md calls "now" have the severity page. One cause gives one page. If one value or one host can raise an
 # alarm on many hosts, its page counts them and has no label instance. Each of these hosts also gets a warning, with that label.
 # A comment "Generated" marks a list of codes that comes from the table of alarms in the program.
 groups:

@@ -46,7 +46,7 @@ type Mirror struct {
 	// local edits: restore (revert them), keep (until the value changes) or report;
 	// with push, it applies to other writers' changes in the store, and the default is report
 	Drift string `yaml:"drift" modes:"pull push" tolerated:"true" oneof:"restore keep report" example:"restore" group:"the direction" quiet:"false" flag:"<ACTION> for local changes: restore (default), keep or report"`
-	// pull: replace all files atomically, through symbolic links (docs/mirror-files.md);
+	// pull: replace all files atomically, through symbolic links (docs/mirrors.md);
 	// default: files, which are renamed one after the other
 	Swap string `yaml:"swap" modes:"pull" why:"only with mode pull" unset:"files" oneof:"files directory" example:"directory" group:"files" quiet:"false" flag:"<UNIT> that a change replaces atomically: files (one by one) or directory"`
 	// removing a larger share of the files at once (and more than 20) needs `syncagent mirror confirm`

@@ -18,7 +18,7 @@ func Pending(env *cli.Env) *cobra.Command {
 Anyone who can reach a member can appear here, under any name. If you do not trust the network,
 compare the key with the output of "syncagent id" on the host.`,
 		Example:     `  syncagent acl pending`,
-		Annotations: cli.Manual("policy.md#add-a-host"),
+		Annotations: cli.Manual("joining.md#admit-hosts-one-by-one"),
 		RunE:        cli.Run(env, policyedit.Pending),
 	}
 }

@@ -17,7 +17,7 @@ func Revert(env *cli.Env) *cobra.Command {
 		Long: `Roll back to an earlier policy, which "syncagent acl log" lists. It gets a new serial. Revoked and
 retired keys stay out, ended invitations stay ended, and kept versions stay.`,
 		Example:     `  syncagent acl revert 7`,
-		Annotations: cli.Manual("policy-rules.md#roll-back-a-policy-change"),
+		Annotations: cli.Manual("policy.md#roll-back-a-policy-change"),
 		RunE:        cli.RunWith(env, policyedit.Revert, &o),
 	}
 	signing.AddAdminKeyFlag(cmd, &o.AdminKey)

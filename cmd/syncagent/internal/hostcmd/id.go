@@ -20,7 +20,7 @@ func ID(env *cli.Env) *cobra.Command {
 		Long: `Print the identity of this agent and the addresses on which it listens, or those of the configuration
 if it does not run. An invited host prints its full name in the policy, which {self} stands for.`,
 		Example:     `  syncagent id`,
-		Annotations: cli.Manual("admin-keys.md#which-key-is-which"),
+		Annotations: cli.Manual("keys.md#which-key-is-which"),
 		RunE:        cli.Run(env, runID),
 	}
 }

@@ -20,7 +20,7 @@ func Services(env *cli.Env) *cobra.Command {
 		Long: `List the mirror services and template services of this host. Each is a systemd unit that runs as
 root. "syncagent services apply" creates them on all hosts of a group, and --service on one host.`,
 		Example:     `  syncagent services`,
-		Annotations: cli.Manual("mirror-services.md"),
+		Annotations: cli.Manual("services.md#a-service-on-one-host"),
 		RunE:        cli.Run(env, runServices),
 	}
 }

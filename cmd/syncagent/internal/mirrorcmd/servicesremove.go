@@ -24,7 +24,7 @@ func ServicesRemove(env *cli.Env) *cobra.Command {
 to --service, or the unit. Its files stay, except the old generations of --swap directory, and the
 unedited files with a TTL of a mirror in mode pull.`,
 		Example:     `  syncagent services remove web`,
-		Annotations: cli.Manual("mirror-services.md#uninstall-a-service"),
+		Annotations: cli.Manual("services.md#uninstall-a-service"),
 		RunE:        cli.Run(env, runServicesRemove),
 	}
 }

@@ -21,7 +21,7 @@ func Convert(env *cli.Env) *cobra.Command {
 		Long: `Convert the .env files in which 0.9.0 has stored services to YAML in /etc/syncagent/services.
 No service restarts. The packages run this command at an upgrade.`,
 		Example:     `  syncagent services convert`,
-		Annotations: cli.Manual("mirror-services.md#list-and-change-services"),
+		Annotations: cli.Manual("services.md#list-and-change-services"),
 		RunE:        cli.RunWith(env, runConvert, &back),
 	}
 	cmd.Flags().BoolVar(&back, "back", false, "convert YAML to .env files, before a downgrade to 0.9.0")

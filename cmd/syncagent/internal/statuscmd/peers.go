@@ -21,7 +21,7 @@ func Peers(env *cli.Env) *cobra.Command {
 		Long: `Pause and resume the connections to other agents. Without pause or resume, list them, as
 "syncagent hosts --connections" does.`,
 		Example:     `  syncagent peers -l`,
-		Annotations: cli.Manual("oncall.md#freeze-and-thaw-all-hosts"),
+		Annotations: cli.Manual("runbooks.md#freeze-and-thaw-all-hosts"),
 		Args:        cli.OnlyCommands,
 		RunE:        cli.RunWith(env, runHosts, &o),
 	}
@@ -35,7 +35,7 @@ func PeersPause(env *cli.Env) *cobra.Command {
 		Use:         "pause",
 		Short:       "Close all connections to other agents and refuse new ones until resume or a restart",
 		Example:     `  syncagent peers pause`,
-		Annotations: cli.Manual("oncall.md#freeze-and-thaw-all-hosts"),
+		Annotations: cli.Manual("runbooks.md#freeze-and-thaw-all-hosts"),
 		RunE:        cli.Run(env, runPeersPause),
 	}
 }
@@ -54,7 +54,7 @@ func PeersResume(env *cli.Env) *cobra.Command {
 		Use:         "resume",
 		Short:       "Reconnect to other agents after a pause",
 		Example:     `  syncagent peers resume`,
-		Annotations: cli.Manual("oncall.md#freeze-and-thaw-all-hosts"),
+		Annotations: cli.Manual("runbooks.md#freeze-and-thaw-all-hosts"),
 		RunE:        cli.Run(env, runPeersResume),
 	}
 }

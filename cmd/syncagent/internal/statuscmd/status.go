@@ -36,7 +36,7 @@ The exit code is 0 whenever the agent answers; "syncagent doctor" fails on an al
 
   # Also blocks and digests, which piped output always includes
   syncagent status -v`,
-		Annotations: cli.Manual("operations.md#respond-to-an-alarm"),
+		Annotations: cli.Manual("troubleshooting.md#respond-to-an-alarm"),
 		RunE:        cli.RunWith(env, runStatus, &o),
 	}
 	cmd.Flags().BoolVar(&o.all, "all", false, "show all hosts, as syncagent hosts does")
