@@ -62,6 +62,7 @@ type Mirror struct {
 	onlyLock atomic.Bool      // the change that waits lacks nothing but a lock
 
 	madeOf  recipe                // in the agent
+	prefix  string                // that it mirrors; for a single file, the one above its value
 	target  string                // its directory, or its one file
 	single  bool                  // that file is a value
 	value   *mirror.Single        // nil unless it mirrors a single value, in either form
@@ -125,6 +126,7 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 	}
 	var value *mirror.Single
 	if s.Kind.File != "" {
+		s.variables = append(s.variables, "FILE="+s.Kind.File) // also if dir names it
 		value = &mirror.Single{StateDir: s.StateDir, Path: path.Clean(mc.Prefix), File: s.Kind.File}
 		mc, s = s.Kind.ofFile(*mc, s)
 	}
@@ -213,7 +215,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	one = &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.file),
-		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.file != "", paces: s.Paces,
+		times: timesOf(&o, &commands), signsOff: s.SignOff, single: s.file != "", paces: s.Paces, prefix: path.Clean(mc.Prefix),
 	}
 	one.definer.settings = definingSettings(mc, &s)
 	one.guarded = len(o.Waves)+len(o.Check)+len(o.Trial)+len(o.Probe) > 0

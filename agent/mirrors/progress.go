@@ -102,6 +102,8 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 		if f.Missing {
 			f.inOldText = one.inText(path)
 		}
+	case one.isDirectoryAt(path):
+		return valueAtDirectory()
 	case !one.Takes(path):
 		return f
 	case one.paused:
@@ -135,6 +137,19 @@ func (f *fileState) amend(s mirror.Status) {
 // notFollowing returns the state of any file of a mirror that does not run.
 func notFollowing(why string) fileState {
 	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true, Fault: why, Kind: progress.FaultMirror}}
+}
+
+// isDirectoryAt reports whether the mirror keeps a directory where the value of path would be its file.
+func (one *Mirror) isDirectoryAt(path string) bool {
+	include, _ := one.Patterns() // a single file has one too
+	return path == one.prefix && len(include) == 0 && one.mode != string(mirror.ModePush) && !one.Undecided()
+}
+
+// valueAtDirectory returns the state of a value that is the prefix of a directory. It can have no file, so only its delete passes.
+func valueAtDirectory() fileState {
+	f := fileState{mirrored: true}
+	f.Fault, f.Verdict.Result = mirror.PrefixIsValue, progress.ResultPassed
+	return f
 }
 
 // textWith is file for a template.

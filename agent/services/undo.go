@@ -171,8 +171,12 @@ func (d *Definition) runCommands(ctx context.Context) error {
 	if command := spec.ShellLine(d.AsMirror().OnChange); command != "" {
 		o.Specs = append(o.Specs, trigger.Spec{Name: "/on_change", Path: changed, Command: command, Timeout: d.timeout()})
 	}
+	variables := spec.Variables(d.Entry)
+	if rootOf(d.To) != d.To { // also if dir names the file
+		variables = append(variables, "FILE="+d.To)
+	}
 	for i := range o.Specs { // this process has the variables of the follower's mirror
-		o.Specs[i].Env = slices.Concat(spec.Variables(d.Entry), o.Specs[i].Env)
+		o.Specs[i].Env = slices.Concat(variables, o.Specs[i].Env)
 	}
 	runner := trigger.New(o)
 	for _, s := range o.Specs {

@@ -374,6 +374,9 @@ type pathFault struct {
 	kind    progress.FaultKind
 }
 
+// PrefixIsValue says why the value at the prefix of a directory has no file.
+const PrefixIsValue = layout.PrefixIsValue
+
 // Takes reports whether the mirror keeps a file for a path of the source.
 func (m *Mirror) Takes(path string) bool {
 	rel := record.Relative(m.o.Prefix, path)

@@ -7,10 +7,13 @@ import "strings"
 // maxName is the longest name of a file in bytes, on the file systems that we know.
 const maxName = 255
 
+// PrefixIsValue says why the value at the prefix of a directory has no file.
+const PrefixIsValue = "it is the prefix itself, which is the directory; for a single file, use the setting `file` in place of `dir`"
+
 // CheckName returns why no file can have this relative path; "" if one can.
 func CheckName(rel string) string {
 	if rel == "" {
-		return "it is the prefix itself, which is the directory; for a single file, use the setting `file` in place of `dir`"
+		return PrefixIsValue
 	}
 	for seg := range strings.SplitSeq(rel, "/") {
 		switch {
