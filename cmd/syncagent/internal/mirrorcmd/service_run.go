@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/selfpath"
 	"syncagent/internal/shell"
 	"syncagent/sync/spec"
 )
@@ -51,7 +52,12 @@ func (f *fileFlags) load(env *cli.Env, settings spec.Entry) ([]string, error) {
 	f.signOff = f.signOff || s.Settings.SignOff
 	for _, variable := range spec.Variables(s.Settings.Entry) { // the unit has set them to nothing, and a template may read them
 		name, value, _ := strings.Cut(variable, "=")
-		if err := os.Setenv(name, value); err != nil {
+		if selfpath.In(value) { // the mirror gives it to its commands, with the name of the host
+			err = os.Unsetenv(name)
+		} else {
+			err = os.Setenv(name, value)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -65,6 +65,24 @@ func TestServiceHasTheFlags(t *testing.T) {
 	}
 }
 
+// The variables of the process would hide those of the mirror, which have the name of the host.
+func TestServiceSetsNoVariableWithSelf(t *testing.T) {
+	fakeSystemd(t)
+	settings, err := config.ParseService("", []byte(`mirrors: [{prefix: "/hosts/{self}", dir: /etc/own}]`))
+	s := unit.Service{Kind: "mirror", Name: "web"}
+	if err := errors.Join(err, s.Write(t.Context(), settings)); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("XDG_STATE_HOME", "/var/lib/syncagent-mirror/web")
+	t.Setenv("PREFIX", "")
+	t.Setenv("DIR", "")
+	started := newMirrorOptions()
+	_, err = started.load(&cli.Env{}, &started.settings)
+	if prefix, isSet := os.LookupEnv("PREFIX"); err != nil || isSet || os.Getenv("DIR") != "/etc/own" {
+		t.Errorf("%v: PREFIX=%s (set: %t), DIR=%s", err, prefix, isSet, os.Getenv("DIR"))
+	}
+}
+
 func TestServiceNeedsAnUnclaimedTarget(t *testing.T) {
 	for _, tc := range []struct {
 		dir, mode, state string
