@@ -47,9 +47,18 @@ func Convert(ctx context.Context) (converted []Service, err error) {
 	})
 }
 
-// ConvertBack stores all services as 0.9.0 reads them, and returns them.
-func ConvertBack() (converted []Service, err error) {
-	return convertEach(settingsDir()+"/*.yaml", func(now Stored) error { return now.writeEnv(now.Settings) })
+// ConvertBack stores all services as 0.9.0 reads them, and returns them. That release cannot pause a service, so it masks the unit
+// of a paused one, and tells note.
+func ConvertBack(ctx context.Context, note func(format string, args ...any)) (converted []Service, err error) {
+	return convertEach(settingsDir()+"/*.yaml", func(now Stored) error {
+		if isPaused(now.Settings.Entry) {
+			if _, err := systemd.Ctl(ctx, "mask", "--now", now.Unit()); err != nil {
+				return err
+			}
+			note("%s was paused, and is now masked; to continue it, run: systemctl unmask %[1]s && systemctl start %[1]s", shell.Quote(now.Unit()))
+		}
+		return now.writeEnv(now.Settings)
+	})
 }
 
 func convertEach(pattern string, convert func(Stored) error) (converted []Service, err error) {
@@ -103,11 +112,8 @@ func isPaused(e spec.Entry) bool {
 	return slices.ContainsFunc(spec.Settings(e), func(s spec.Setting) bool { return s.Key == "paused" && s.Text() != "" })
 }
 
-// writeEnv stores the service as a .env file. That is in force as soon as it exists.
+// writeEnv stores the service as a .env file. That is in force as soon as it exists, and cannot say that the service is paused.
 func (s *Service) writeEnv(settings config.Service) error {
-	if isPaused(settings.Entry) {
-		return errors.New("a .env file cannot say that the service is paused")
-	}
 	all := s.otherVariables()
 	maps.Copy(all, s.variablesOf(settings))
 	for name, value := range all {

@@ -129,7 +129,7 @@ func TestWayBackGivesTheFileOfAGroupAsItWas(t *testing.T) {
 		_, err := Convert(t.Context())
 		must(t, err)
 		wantFile(t, Files+"/"+name, "")
-		_, err = ConvertBack()
+		_, err = ConvertBack(t.Context(), t.Logf)
 		must(t, err)
 		wantFile(t, Files+"/"+name, GroupMark+text)
 		if left, _ := filepath.Glob(settingsDir() + "/*-a.*"); len(left) > 0 {
@@ -216,6 +216,24 @@ func TestPauseReplacesAFileThatIsNotConverted(t *testing.T) {
 	must(t, web.Write(t.Context(), paused))
 	if !web.Has(paused) {
 		t.Errorf("%s lacks the pause", web.File())
+	}
+}
+
+func TestPausedServiceIsMaskedForADowngrade(t *testing.T) {
+	newHost(t)
+	paused, err := config.ParseService("", []byte("mirrors: [{prefix: /a, dir: /srv/a, paused: true}]"))
+	must(t, err)
+	must(t, web.Write(t.Context(), paused))
+	if _, err := ConvertBack(t.Context(), t.Logf); err == nil || web.File() != web.yamlFile() {
+		t.Fatalf("systemctl has failed, but the settings are in %s, and the error is %v", web.File(), err)
+	}
+
+	write(t, Files+"/systemctl", "#!/bin/sh\necho \"$@\" >\"$0.args\"\n")
+	_, err = ConvertBack(t.Context(), t.Logf)
+	must(t, err)
+	wantFile(t, Files+"/systemctl.args", "mask --now "+web.Unit()+"\n")
+	if web.File() != web.envFile() {
+		t.Errorf("the settings are in %s", web.File())
 	}
 }
 

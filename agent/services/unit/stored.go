@@ -156,10 +156,14 @@ func (s *Service) Check(settings config.Service) error {
 // Write replaces the settings of the service. A crash leaves the old ones or the new ones. It neither stops nor starts the unit.
 func (s *Service) Write(ctx context.Context, settings config.Service) error {
 	return locked(func() error {
-		if s.needsEnvFile(ctx) != nil {
-			return s.writeEnv(settings)
+		why := s.needsEnvFile(ctx)
+		switch {
+		case why == nil:
+			return s.writeYAML(settings)
+		case isPaused(settings.Entry):
+			return fmt.Errorf("%s cannot say that the service is paused, and %w", s.envFile(), why)
 		}
-		return s.writeYAML(settings)
+		return s.writeEnv(settings)
 	})
 }
 

@@ -31,7 +31,7 @@ No service restarts. The packages run this command at an upgrade.`,
 func runConvert(ctx context.Context, env *cli.Env, _ []string, back bool) error {
 	convert := func() ([]unit.Service, error) { return unit.Convert(ctx) }
 	if back {
-		convert = unit.ConvertBack
+		convert = func() ([]unit.Service, error) { return unit.ConvertBack(ctx, env.Note) }
 	}
 	converted, err := convert()
 	for _, s := range converted {
