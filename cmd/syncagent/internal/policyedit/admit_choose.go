@@ -77,6 +77,11 @@ func chooseLines(ctx context.Context, env *cli.Env, words []string, o AdmitOptio
 			return nil, errNoGroup(id.Alias)
 		}
 	}
+	// Without quotes, the shell drops the comment of `id new`, and all flags after it.
+	if len(words) > 1 && !o.GroupGiven && !o.Yes && env.Stdin.IsTerminal() {
+		env.Note("if you have typed --group after a #, the shell has dropped it: put the line in quotes")
+		return hosts, env.Confirm(false, "admit "+api.Counted(len(hosts), "key")+" to "+DefaultGroup)
+	}
 	return hosts, nil
 }
 
