@@ -132,7 +132,7 @@ END
 	gzip -9n >"$root/usr/share/doc/syncagent/$changelog" <<END
 syncagent ($version) unstable; urgency=medium
 
-  * See CHANGELOG.md and docs/upgrade.md in /usr/share/doc/syncagent.
+  * See CHANGELOG.md in /usr/share/doc/syncagent.
 
  -- the authors of syncagent <>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 END
