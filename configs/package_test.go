@@ -94,7 +94,7 @@ func TestVersionsSort(t *testing.T) {
 	tree, before := standInTree(t), "0.0.0~fac63d2" // a package of the release
 	for i, described := range []string{
 		"fac63d2", "0a1b2c3", "v0.1.0-rc1", "v0.1.0-rc1-2-g0a1b2c3", "v0.1.0-rc10", "v0.1.0",
-		"0.1.0+fe4ea137", "0.1.0+0a1b2c3d", "0.1.0+0a1b2c3d-dirty", "v0.1.1", "v0.1.1-10-g0a1b2c3", "0.2.0+0a1b2c3d",
+		"0.1.0+fe4ea137", "0.1.0+0a1b2c3d", "0.1.0+0a1b2c3d-dirty", "v0.1.1", "v0.1.1-10-g0a1b2c3", "0.2.0+0a1b2c3d", "0.9.0+fe4ea137", "v0.10.0",
 	} {
 		t.Setenv("SOURCE_DATE_EPOCH", strconv.Itoa(1790000000+i))
 		output(t, tree, "sh", "configs/package.sh", "deb", described, "arm64", "bin/syncagent", "bin/syncagent")
