@@ -140,19 +140,6 @@ func (p *program) features() []string {
 	return append([]string{p.layout.name}, those(slices.Sorted(maps.Keys(has)), func(name string) bool { return has[name] })...)
 }
 
-// notices reports whether a command of the program fails with a word.
-func (p *program) notices(w *word) bool {
-	switch {
-	case !w.harms(p.role), w.flaw == fromAfar:
-		return false
-	case w.flaw == typo:
-		return p.check || p.onChange
-	case w.flaw == crash:
-		return p.onChange
-	}
-	return p.probe
-}
-
 func (p *program) hasCommands() bool { return p.check || p.onChange }
 
 // lastCommand returns the one with which the test of a change ends.
@@ -177,6 +164,19 @@ type app struct {
 }
 
 func (a *app) String() string { return a.node.name + "/" + a.name }
+
+// notices reports whether a command of the application fails with a word.
+func (a *app) notices(w *word) bool {
+	switch {
+	case !w.harms(a), w.flaw == fromAfar:
+		return false
+	case w.flaw == typo:
+		return a.check || a.onChange
+	case w.flaw == crash:
+		return a.onChange
+	}
+	return a.probe
+}
 
 func (a *app) expand(text string) string {
 	return strings.NewReplacer("{role}", a.role, "{self}", a.node.name, "{place}", fmt.Sprint(a.node.place)).Replace(text)

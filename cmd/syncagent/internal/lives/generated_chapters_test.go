@@ -10,21 +10,27 @@ import (
 // chapter is a kind of story. Each begins with a fleet at rest, and ends with only good values in the store.
 type chapter struct {
 	name string
-	tell func(*history)
+	// suits reports whether an application can be the aim of the chapter. nil: the chapter chooses its own, and any host may be the operator's.
+	suits func(*history, *app) bool
+	tell  func(h *history, aim *app)
 }
 
 var (
-	calmChapter      = &chapter{"deploys that nothing disturbs", (*history).deployCalmly}
-	mixedChapter     = &chapter{"deploys and troubles", (*history).deployThroughTroubles}
-	slowChapter      = &chapter{"a slow command", (*history).deploySlowly}
-	absenceChapter   = &chapter{"a long absence", (*history).deployWithoutHost}
-	revivalChapter   = &chapter{"a member that needs a new value", (*history).reviveMember}
-	twoAdminsChapter = &chapter{"two admins", (*history).deployTogether}
+	calmChapter      = &chapter{"deploys that nothing disturbs", nil, (*history).deployCalmly}
+	mixedChapter     = &chapter{"deploys and troubles", nil, (*history).deployThroughTroubles}
+	slowChapter      = &chapter{"a slow command", nil, (*history).deploySlowly}
+	absenceChapter   = &chapter{"a long absence", nil, (*history).deployWithoutHost}
+	twoAdminsChapter = &chapter{"two admins", nil, (*history).deployTogether}
 )
 
+// aimsOf returns the applications that suit a chapter.
+func (h *history) aimsOf(c *chapter) []*app {
+	return those(h.apps(), func(a *app) bool { return c.suits == nil || c.suits(h, a) })
+}
+
 // deployCalmly makes a change that has the fleet to itself. The law of pace is strictest there.
-func (h *history) deployCalmly() {
-	d := h.drawDeploy(h.drawChange(oneOf(h.luck, h.apps()...), nil, 35), 50)
+func (h *history) deployCalmly(aim *app) {
+	d := h.drawDeploy(h.drawChange(aim, nil, 35), 50)
 	h.perform(d)
 	h.requireWayBack(d)
 	if len(h.stock.bad()) == 0 {
@@ -36,9 +42,9 @@ func (h *history) deployCalmly() {
 }
 
 // deployThroughTroubles makes up to three changes, which may overlap, while things happen to hosts.
-func (h *history) deployThroughTroubles() {
+func (h *history) deployThroughTroubles(aim *app) {
 	l := h.luck
-	stormy, aim := l.percent(80), oneOf(l, h.apps()...)
+	stormy := l.percent(80)
 	var last stock
 	for i := range oneOf(l, 1, 1, 2, 2, 3) {
 		h.stir(stormy)
@@ -99,9 +105,80 @@ func (h *history) drawRewrite(a *app, other stock) stock {
 	return stock{p: h.newWord(p)}
 }
 
+// drawShared returns a good change of one value, which the other hosts of the application often get too.
+func (h *history) drawShared(a *app) stock {
+	change := h.drawRewrite(a, h.overrides())
+	h.addBatches(change, a, change.paths()[0])
+	return change
+}
+
+// overrides returns the values that only some hosts of a role have.
+func (h *history) overrides() stock {
+	own := maps.Clone(h.stock)
+	maps.DeleteFunc(own, func(p string, _ *word) bool {
+		return path.Base(p) != overrideName && path.Base(p) != path.Base(pinPath)
+	})
+	return own
+}
+
+// drawFault is drawShared with a flaw that the application notices.
+func (h *history) drawFault(a *app, victim string) stock {
+	change, flaws := h.drawShared(a), []flaw{typo, crash, crash}
+	if a.probe {
+		flaws = append(flaws, sickness, lateSickness)
+	}
+	f := oneOf(h.luck, flaws...)
+	for _, w := range change {
+		w.flaw, w.victim = f, victim
+	}
+	return change
+}
+
+// drawRuin is drawFault for a restart after which the old files fail too.
+func (h *history) drawRuin(a *app, victim string) stock {
+	change := h.drawFault(a, victim)
+	for _, w := range change {
+		w.flaw, w.ruins = crash, len(h.words)
+	}
+	return change
+}
+
+// widen often adds good values and removals for all applications to a change.
+func (h *history) widen(change stock) stock {
+	share := oneOf(h.luck, 0, 50, 90)
+	for _, p := range those(h.paths(h.apps()...), func(p string) bool { return change[p] == nil && path.Base(p) != overrideName }) {
+		switch {
+		case !h.luck.percent(share):
+		case isOptional(p) && h.stock[p] != nil:
+			change[p] = nil
+		default:
+			change[p] = h.newWord(p)
+		}
+	}
+	return change
+}
+
+// awaitRun waits for a run of this chapter, and returns its application; nil if none comes soon.
+func (h *history) awaitRun(is func(appRun) bool) *app {
+	for end := h.book.now() + 30*time.Second; h.book.now() < end; h.pass(tick, nil) {
+		if runs := those(h.book.since(h.opened), is); len(runs) > 0 {
+			return runs[0].app
+		}
+	}
+	return nil
+}
+
+// awaitFailure is awaitRun for a command that fails. It does not wait unless a value in the store does harm.
+func (h *history) awaitFailure() *app {
+	if !h.isHarmful(h.stock) {
+		return nil
+	}
+	return h.awaitRun(appRun.failed)
+}
+
 // deploySlowly makes a change that keeps a command of the first host busy for longer than the timers of the waves. Meanwhile another file
 // of that application is often written.
-func (h *history) deploySlowly() {
+func (h *history) deploySlowly(*app) {
 	l := h.luck
 	aim := h.drawApp(func(a *app) bool { return h.takesTurns(a) && (len(h.shownPaths(a)) > 1 || l.percent(30)) })
 	change := h.drawRewrite(aim, nil)
@@ -135,7 +212,7 @@ func (h *history) deploySlowly() {
 
 // deployWithoutHost makes a change while a host is off or cut off: from before the write, or from the moment at which it tries the change.
 // Under a lock, the host may also be marked, or its application dead. The operator waits for as long as the waves may.
-func (h *history) deployWithoutHost() {
+func (h *history) deployWithoutHost(*app) {
 	l := h.luck
 	aim := h.drawApp(func(a *app) bool { return h.takesTurns(a) && a.node != h.driver })
 	t := &trouble{kind: hostOff, nodes: []*node{aim.node}, from: h.book.now(), until: forever}
@@ -171,23 +248,8 @@ func (h *history) deployWithoutHost() {
 	h.repair(false)
 }
 
-// reviveMember takes an application down in a way that only a new value repairs, such as an expired certificate.
-func (h *history) reviveMember() {
-	a := h.drawApp(func(a *app) bool { return a.lock && a.check })
-	if !a.onChange || len(h.shownPaths(a)) == 0 {
-		return
-	}
-	h.takeDown(a)
-	h.perform(&deploy{change: h.drawRewrite(a, nil), way: "batch"})
-}
-
-func (h *history) takeDown(a *app) {
-	h.book.note("%s is down until it loads a new value", a)
-	h.machinery.with(func() { h.machinery.processes[a].needs = len(h.words) })
-}
-
 // deployTogether makes two good changes that overlap: a rollout or a write that waits, and another one beside it.
-func (h *history) deployTogether() {
+func (h *history) deployTogether(*app) {
 	l := h.luck
 	aim := h.drawApp(func(a *app) bool { return h.takesTurns(a) && a.node.mayRead(topPrefix) })
 	draw := func(change stock) *deploy {
@@ -204,6 +266,9 @@ func (h *history) deployTogether() {
 		return a.node == aim.node && (a != aim || len(aim.node.apps) == 1 || (!aim.lock && l.percent(50)))
 	})
 	second := draw(h.drawRewrite(other, oneOf(l, first.change, first.change, nil)))
+	if p := first.change.paths()[0]; l.percent(30) {
+		second.change = stock{p: h.newWord(p)}
+	}
 	for _, w := range slices.Concat(slices.Collect(maps.Values(first.change)), slices.Collect(maps.Values(second.change))) {
 		if path.Base(w.path) == editionName { // so each change shows its word, whatever becomes of the other
 			w.readsOld = h.stock[w.path].readsOld

@@ -38,6 +38,7 @@ type process struct {
 	loaded []string
 	upAt   time.Duration // when that ended; forever while it runs
 	needs  int           // it is down until it loads a word with this number or a higher one; 0: it needs none
+	ruined int           // the same after a word that ruins it, which the checks of other hosts do not see
 }
 
 func newMachinery(book *logbook) *machinery {
@@ -138,11 +139,12 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 	has := func(flaws ...flaw) bool {
 		return slices.ContainsFunc(words, func(text string) bool {
 			w := m.words[text]
-			return w != nil && w.harms(a.role) && slices.Contains(flaws, w.flaw)
+			return w != nil && w.harms(a) && slices.Contains(flaws, w.flaw)
 		})
 	}
 	if command == restartCommand {
 		p.upAt = now
+		m.noteRuin(a, p)
 	}
 	switch {
 	case has(typo):
@@ -151,7 +153,7 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 		return refused, true
 	case command == checkCommand:
 		return succeeded, false
-	case has(crash):
+	case has(crash), p.ruined > 0:
 		return refused, false
 	case m.dead[a.node], m.lacksValue(p):
 		return refused, true
@@ -167,6 +169,21 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 		return refused, true
 	}
 	return succeeded, false
+}
+
+// noteRuin records whether the words that an application has just loaded ruin it, or end that.
+func (m *machinery) noteRuin(a *app, p *process) {
+	for _, text := range p.loaded {
+		w := m.words[text]
+		switch {
+		case w == nil:
+		case w.ruins > 0 && w.harms(a):
+			p.ruined = w.ruins
+			return
+		case w.number >= p.ruined:
+			p.ruined = 0
+		}
+	}
 }
 
 func (m *machinery) lacksValue(p *process) bool {
@@ -213,7 +230,7 @@ func (p *outsideProbe) run(_ context.Context, _, env []string) ([]byte, error) {
 	suffers := func(a *app) bool {
 		return slices.Contains(strings.Fields(hosts), a.node.name) && slices.ContainsFunc(p.deploy.change.bad(), func(path string) bool {
 			w := p.deploy.change[path]
-			return w.flaw == fromAfar && w.harms(a.role) && slices.Contains(a.files().words(), w.String())
+			return w.flaw == fromAfar && w.harms(a) && slices.Contains(a.files().words(), w.String())
 		})
 	}
 	r := appRun{at: p.book.now(), ended: p.book.now(), command: probeCommand, result: succeeded}

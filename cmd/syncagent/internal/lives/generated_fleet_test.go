@@ -59,8 +59,7 @@ func (n *node) mayRead(p string) bool {
 
 func (n *node) lockPrefix() string { return "/locks/" + n.role }
 
-// roleSizes are the hosts of each role. Most fleets are small, since most faults need no more than a canary and two other hosts.
-var roleSizes = [][]int{{2}, {2}, {2}, {3}, {3}, {3}, {3}, {4}, {4}, {5}, {2, 1}, {2, 1}, {2, 1}, {2, 1}, {3, 1}, {3, 1}, {2, 2}, {2, 2}, {1, 1, 1}, {2, 1, 1}}
+func cmpNames(a, b *node) int { return strings.Compare(a.name, b.name) }
 
 // condition is what the judge reads of `status`.
 type condition struct {
@@ -84,19 +83,29 @@ func newEstate(t *testing.T, seed uint64, seen tally) *estate {
 // draw adds the hosts of the seed.
 func (e *estate) draw() {
 	l := newLuck(e.seed, 0)
-	sizes := oneOf(l, roleSizes...)
+	subject := subjectOf(e.seed)
+	sizes := subject.sizes[roundOf(e.seed)*7%len(subject.sizes)]
+	if l.percent(30) {
+		sizes = oneOf(l, subject.sizes...)
+	}
 	waves := oneOf(l, "1,all", "1,all", "1,all", "1,50%,all", "1,+1")
-	if sizes[0] > 3 {
-		waves = oneOf(l, "1,all", "1,50%,all", "1,50%,all", "1,2,all", "1,+2", "1,+2", "30%,all", "1,3")
+	switch {
+	case sizes[0] > 3:
+		waves = oneOf(l, "1,all", "1,50%,all", "1,50%,all", "1,2,all", "1,+1", "1,+2", "1,+2", "30%,all", "1,3")
+	case sizes[0] == 3:
+		waves = oneOf(l, "1,all", "1,50%,all", "1,2", "1,+1", "1,+1")
 	}
 	for i, size := range sizes {
-		e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves)
+		r := e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves, len(sizes) > 1 && l.percent(60))
+		subject.shape(l, &r, i)
+		e.addRole(r)
 	}
-	if len(e.nodes) > 3 && l.percent(20) {
+	if subject == anySubject && len(e.nodes) > 3 && l.percent(20) {
 		oneOf(l, e.nodes[1:]...).late = true
 	}
+	e.features = append(e.features, "subject "+subject.name)
 	e.features = append(e.features, fmt.Sprint(len(e.nodes)-1, " hosts with applications"), fmt.Sprint(len(sizes), " roles"))
-	if len(e.nodes) < 5 && l.percent(45) {
+	if len(e.nodes) < 5 && l.percent(25) {
 		e.newNode("job", "").readable = []string{certPath, appsPrefix + "/web/conf", appsPrefix + "/lb/conf"}
 		e.features = append(e.features, "a reader of single values")
 	}
@@ -107,12 +116,14 @@ type role struct {
 	name     string
 	size     int
 	programs []*program
+	waves    string // of those programs that have any
+	grows    bool   // its last host joins later
 	reads    string // a prefix that its hosts may read, besides what they use; may be empty
 	special  []int  // the indexes of the hosts with overrides
 }
 
-func (e *estate) drawRole(l luck, name string, size int, waves string) {
-	r := role{name: name, size: size, reads: oneOf(l, "/", topPrefix, topPrefix, topPrefix, "")}
+func (e *estate) drawRole(l luck, name string, size int, waves string, sharesFiles bool) role {
+	r := role{name: name, size: size, waves: waves, reads: oneOf(l, "/", topPrefix, topPrefix, topPrefix, "")}
 	lock, count := size > 1 && size < 5 && l.percent(35), oneOf(l, 1, 1, 1, 2, 2, 3)
 	if lock {
 		count = oneOf(l, 1, 2, 2)
@@ -123,8 +134,15 @@ func (e *estate) drawRole(l luck, name string, size int, waves string) {
 	shared := lock && count > 1 && l.percent(40)
 	for i := range count {
 		p := drawProgram(l, name, i+1, waves, lock && (i == 0 || shared || l.percent(70)))
-		if i == 0 && name != "web" && l.percent(40) { // two roles with the same files
-			p.layout, p.service, p.swap = e.nodes[1].apps[0].layout, e.nodes[1].apps[0].service, false
+		if i == 0 && name != "web" && l.percent(70) { // two roles with the same files, and often the same kinds of commands
+			first := e.nodes[1].apps[0].program
+			p.layout, p.service, p.swap = first.layout, first.service, false
+			if first.onChange && l.percent(70) {
+				p.check, p.onChange, p.probe = first.check, true, first.probe
+			}
+		}
+		if i == 0 && name == "web" && sharesFiles {
+			p.layout = oneOf(l, layouts[1], layouts[2])
 		}
 		if shared && p.lock {
 			p.sharesProcess, p.restartTakes = true, min(p.restartTakes, warmUp/2)
@@ -135,7 +153,7 @@ func (e *estate) drawRole(l luck, name string, size int, waves string) {
 	if l.percent(20) {
 		r.special = append(r.special, l.IntN(size))
 	}
-	e.addRole(r)
+	return r
 }
 
 // addRole adds the hosts of a role.
@@ -147,7 +165,7 @@ func (e *estate) addRole(r role) {
 	e.features = append(e.features, "role that reads "+cmp.Or(r.reads, "what it uses"))
 	for i := range r.size {
 		n := e.newNode(fmt.Sprint(r.name, i+1), r.name)
-		n.special = slices.Contains(r.special, i)
+		n.special, n.late = slices.Contains(r.special, i), r.grows && i == r.size-1
 		for _, p := range r.programs {
 			a := &app{program: p, node: n, dir: filepath.Join(n.dir, p.name)}
 			n.apps, e.machinery.processes[a] = append(n.apps, a), &process{}
@@ -274,6 +292,10 @@ func (n *node) stopAgent() {
 // boot starts the agent and the services of a host.
 func (e *estate) boot(n *node) {
 	n.startAgent()
+	e.startServices(n)
+}
+
+func (e *estate) startServices(n *node) {
 	ctx, cancel := context.WithCancel(n.ctx)
 	var services sync.WaitGroup
 	for _, a := range those(n.apps, func(a *app) bool { return a.service }) {
@@ -315,11 +337,15 @@ func (n *node) serviceCall(r *http.Request) (*http.Response, error) {
 
 // halt shuts a host down cleanly. It may be off already.
 func (n *node) halt() {
+	n.haltServices()
+	n.stopAgent()
+}
+
+func (n *node) haltServices() {
 	if n.stopServices != nil {
 		n.stopServices()
 		n.stopServices = nil
 	}
-	n.stopAgent()
 }
 
 // shutDown ends the seed, and prints its history if it has failed.

@@ -49,12 +49,7 @@ func (h *history) draw() {
 	for range oneOf(l, 1, 2, 5) {
 		h.kinds = append(h.kinds, oneOf(l, troubleKinds...))
 	}
-	last := oneOf(l, mixedChapter, slowChapter, slowChapter, twoAdminsChapter, twoAdminsChapter, absenceChapter, absenceChapter)
-	if slices.ContainsFunc(h.apps(), func(a *app) bool { return a.lock && a.check }) && l.percent(30) {
-		last = revivalChapter
-	}
-	h.plot = []*chapter{calmChapter, oneOf(l, mixedChapter, mixedChapter, mixedChapter, absenceChapter), last}
-	l.Shuffle(len(h.plot), func(i, j int) { h.plot[i], h.plot[j] = h.plot[j], h.plot[i] })
+	h.plot = subjectOf(h.seed).plot(h)
 	for _, c := range h.plot {
 		h.features = append(h.features, "chapter with "+c.name)
 	}
@@ -79,8 +74,12 @@ func (h *history) unfold() {
 	h.begin(h.firstValues())
 	for i, c := range h.plot {
 		h.luck = newLuck(h.seed, 2+i) // so that a race in one chapter does not change the next
-		h.open(oneOf(h.luck, those(h.members(), func(n *node) bool { return n.mayRead("/") })...), c.name)
-		c.tell(h)
+		driver, aims := h.nodes[0], h.aimsOf(c)
+		if c.suits == nil {
+			driver = oneOf(h.luck, those(h.members(), func(n *node) bool { return n.mayRead("/") })...)
+		}
+		h.open(driver, c.name)
+		c.tell(h, oneOf(h.luck, aims...))
 		h.endAll()
 		h.requireProgress()
 	}
@@ -281,12 +280,16 @@ func (h *history) drawSteps(d *deploy) {
 		first := oneOf(l, able...)
 		d.steps = oneOf(l, first.node.name, first.node.name, first.node.name, first.role+"*") + oneOf(l, ",all", ",all", ",2,all")
 	}
-	if l.percent(60) {
-		return
+	if l.percent(40) {
+		h.addProbe(d, 70)
 	}
+}
+
+// addProbe gives a rollout a probe. In so many percent of the cases, only that probe sees the harm of its bad values.
+func (h *history) addProbe(d *deploy, afarShare int) {
 	d.probe = &outsideProbe{deploy: d, apps: h.everyApp(), book: h.book}
 	h.seen.add("event", "a rollout has a probe")
-	if l.percent(70) {
+	if h.luck.percent(afarShare) {
 		for _, p := range d.change.bad() {
 			d.change[p].flaw = fromAfar
 		}
@@ -299,7 +302,7 @@ func (h *history) repair(stormy bool) {
 		change := stock{}
 		for _, p := range h.stock.bad() {
 			change[p] = h.newWord(p)
-			if isOptional(p) && h.luck.percent(50) {
+			if isOptional(p) && h.stock[p].ruins == 0 && h.luck.percent(50) {
 				change[p] = nil
 			}
 		}

@@ -250,6 +250,9 @@ func (h *history) requireTruth(d *deploy) {
 	if d.stored && d.isRollout() {
 		h.requireAllInSteps(d)
 	}
+	if d.isRollout() && !d.stored && !d.interrupted && len(d.moves) > 0 && code != cli.ExitPrecondition {
+		h.breach("truth", "the rollout has gone back, but its exit code is %d", code)
+	}
 	h.seen.add("exit code", fmt.Sprint(code, " of ", d.way))
 	failedAtTheEnd := d.isRollout() && strings.Contains(d.result.stderr, "has written the same paths meanwhile")
 	switch {
@@ -451,7 +454,7 @@ func (h *history) lackOf(a *app, d *deploy, after stock) string {
 				return fmt.Sprintf("%s still has %v", a, old)
 			}
 		case w == nil || !a.showsWord(after, w) || !a.showsWord(surely, w):
-		case a.notices(w), w.flaw == fromAfar && d.probe != nil && w.harms(a.role) && d.hasStepped(a.node) && !h.troubled(a.node, d.began, d.ended, anyTrouble):
+		case a.notices(w), w.flaw == fromAfar && d.probe != nil && w.harms(a) && d.hasStepped(a.node) && !h.troubled(a.node, d.began, d.ended, anyTrouble):
 			return fmt.Sprintf("%s fails with %v", a, w)
 		case !slices.Contains(files, w.String()):
 			return fmt.Sprintf("the files of %s lack %v", a, w)
@@ -460,6 +463,28 @@ func (h *history) lackOf(a *app, d *deploy, after stock) string {
 		}
 	}
 	return ""
+}
+
+// requireAlarms requires that a write which is stopped in a calm fleet raises an alarm on the host that has refused it, and on those that wait.
+func (h *history) requireAlarms(d *deploy) {
+	if len(h.troublesWithin(h.opened, h.book.now(), anyTrouble)) > 0 {
+		return
+	}
+	turns := h.turnsOf(d, forever)
+	for _, refuser := range those(turns, func(t turn) bool { return t.waves != "" && !t.lock && h.refusedAt(d, t, forever) < forever }) {
+		for _, a := range those(append(h.peersOf(refuser.app), refuser.app), func(a *app) bool { return a.suffersFrom(d.after()) }) {
+			h.seen.add("judged", "alarms of stopped changes")
+			left := h.await(2*hearing, func() string {
+				if len(a.node.condition().Alarms) == 0 {
+					return a.node.name + " has no alarm"
+				}
+				return ""
+			})
+			if left != "" {
+				h.breach("truth", "%s has refused the change, but %s", refuser.app, left)
+			}
+		}
+	}
 }
 
 // The law of the way back: after a failed check or a rollback, the files and directories are as before, and the application has

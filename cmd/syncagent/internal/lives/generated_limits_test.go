@@ -2,93 +2,109 @@ package lives
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// limit is an exception to a law. The judge may only excuse what the manual states, so each one quotes its page.
-type limit struct{ name, page, quote string }
+// limit is an exception to a law. The judge may only excuse what the manual states, so each one quotes it.
+type limit struct{ name, quote string }
 
 var limits []*limit
 
-func stated(name, page, quote string) *limit {
-	limits = append(limits, &limit{name, page, quote})
+func stated(name, quote string) *limit {
+	limits = append(limits, &limit{name, quote})
 	return limits[len(limits)-1]
 }
 
 var (
-	otherProgram = stated("another program has passed the same file", "docs/rollouts.md",
+	otherProgram = stated("another program has passed the same file",
 		"Two programs that read the same file can count as one role")
-	otherText = stated("a canary has passed another text of the same write", "docs/rollouts.md",
+	otherText = stated("a canary has passed another text of the same write",
 		"If one write or rollout changes that text anywhere, the host counts for all of it, even for a default that it overrides")
-	severalWrites = stated("a canary has passed another text of several writes at once", "docs/rollouts.md",
+	severalWrites = stated("a canary has passed another text of several writes at once",
 		"So does a host that takes several writes at once")
-	canaryUnreachable = stated("the canary was unreachable", "docs/mirror-rules.md",
+	canaryUnreachable = stated("the canary was unreachable",
 		"the agent is unresponsive or unreachable, or the mirror stopped in the middle of the change | after five minutes, or with the next write")
-	neverHeard = stated("a host that was off found nobody who knew of the refusal", "docs/mirror-rules.md",
+	neverHeard = stated("a host that was off found nobody who knew of the refusal",
 		"It was off when the canary refused the change, and came back while the canary and all waiting hosts were off")
-	canaryUnhealthy = stated("the canary was failing before", "docs/mirror-rules.md",
+	canaryUnhealthy = stated("the canary was failing before",
 		"A failed `on_change` or probe stops the others only if the host was healthy before")
-	canaryUnclear = stated("the canary failed with its old files after the rollback", "docs/mirror-rules.md",
+	canaryUnclear = stated("the canary failed with its old files after the rollback",
 		"`on_change` or the probe fails with the old files too, or only some files could be written | after 20 seconds")
-	ownCheck = stated("a host with a lock ran its own check after that of another had failed", "docs/restart-lock.md",
+	ownCheck = stated("a host with a lock ran its own check after that of another had failed",
 		"A failed check stops only its own host, and the next one runs its check")
-	firstOwnFiles = stated("a new host tried the first files below its own name", "docs/mirror-rules.md",
+	firstOwnFiles = stated("a new host tried the first files below its own name",
 		"A new mirror writes its first files, or takes over existing ones | No waves, but commands can refuse the files")
-	unbrokenLock = stated("old files came back at the very end of a probe, without a check", "docs/restart-lock.md",
+	unbrokenLock = stated("old files came back at the very end of a probe, without a check",
 		"A command that has run is repeated or rolled back, and its host has held the lock without a break")
-	silentInSteps = stated("a rollout went on without a host of an earlier step that had fallen silent", "docs/mirror-rules.md",
+	silentInSteps = stated("a rollout went on without a host of an earlier step that had fallen silent",
 		"The rollout continues if another host [of its role](rollouts.md#hosts-with-different-roles) has passed")
-	leftOut = stated("a rollout left out a host that was off or failing", "docs/rollouts.md",
+	leftOut = stated("a rollout left out a host that was off or failing",
 		"hosts that were offline or failing or may not read the whole prefix, then get them as an ordinary change")
-	absentHost = stated("a good deploy failed while a host was off or cut off", "docs/concepts.md",
+	absentHost = stated("a good deploy failed while a host was off or cut off",
 		"`--wait all` | every host that may read the path")
-	markedHost = stated("a good deploy failed while a host was marked for maintenance", "docs/restart-lock.md",
+	markedHost = stated("a good deploy failed while a host was marked for maintenance",
 		"If its agent keeps running, stop them with a *mark*")
-	failingApplication = stated("a good deploy failed after a command had failed for another cause", "docs/mirrors.md",
+	failingApplication = stated("a good deploy failed after a command had failed for another cause",
 		"If one of the three commands fails, the host *refuses* the change")
-	sharedRestart = stated("a restart for the same write or a repair failed the probe of another mirror", "docs/restart-lock.md",
+	sharedRestart = stated("a restart for the same write or a repair failed the probe of another mirror",
 		"They share the lock only for parts of the same write, or while one of them fails")
-	reloadWaitsForLock = stated("the reload after a rollout went back waited for the lock", "docs/restart-lock.md",
+	reloadWaitsForLock = stated("the reload after a rollout went back waited for the lock",
 		"Some files change without waiting: a rollout goes back")
-	secondRollout = stated("one of two rollouts was turned away", "docs/rollouts.md",
+	secondRollout = stated("one of two rollouts was turned away",
 		"If two rollouts of one prefix start together, one runs, and the other fails before it changes any file")
-	writtenMeanwhile = stated("a deploy failed because its path was written meanwhile", "docs/mirror-rules.md",
+	writtenMeanwhile = stated("a deploy failed because its path was written meanwhile",
 		"somebody may have written one of its paths in the meantime")
-	joinedAtOnce = stated("a host joined before the others had noticed a write", "docs/rollouts.md",
+	joinedAtOnce = stated("a host joined before the others had noticed a write",
 		"A new host that starts within a second of a write may get it untested")
-	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped", "docs/mirrors.md",
+	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped",
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
-	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads", "docs/rollouts.md",
+	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads",
 		"A rollout cannot repair a value that only the stopped text of a template reads")
-	uncovered = stated("a later change has uncovered a stopped value", "docs/rollouts.md",
+	uncovered = stated("a later change has uncovered a stopped value",
 		"If it removes an override or flips a switch, another host can load the value behind it, although one has refused it")
-	expiredMeanwhile = stated("a value expired during the rollout that removes it", "docs/mirror-rules.md",
+	expiredMeanwhile = stated("a value expired during the rollout that removes it",
 		"somebody may have written one of its paths in the meantime, or its value may have expired")
-	namedByRollout = stated("a rollout names a host on which it has not seen its change", "docs/rollouts.md",
+	namedByRollout = stated("a rollout names a host on which it has not seen its change",
 		"The last line names these hosts, and the exit code is still 0")
-	noMirror = stated("a wait fails because no host uses the change", "docs/concepts.md",
+	noMirror = stated("a wait fails because no host uses the change",
 		"`--for triggered` skips hosts without a mirror for the path, and fails if no host has one")
-	noCanary = stated("a rollout fails because no host can try it", "docs/mirror-rules.md",
+	noCanary = stated("a rollout fails because no host can try it",
 		"no connected host uses a changed path and may read the whole prefix")
-	keepsNewFiles = stated("an unreachable host keeps the files of a rollout", "docs/mirror-rules.md",
+	keepsNewFiles = stated("an unreachable host keeps the files of a rollout",
 		"That host keeps the new files until it reconnects")
-	oldTextRefused = stated("a command refuses the old text of a template", "docs/mirror-rules.md",
+	oldTextRefused = stated("a command refuses the old text of a template",
 		"A rollout is rolled back | Forced | No waves, but commands can refuse the text")
-	namedBeforeHolder = stated("a repair by a rollout names another host than the failing holder of the lock", "docs/restart-lock.md",
+	namedBeforeHolder = stated("a repair by a rollout names another host than the failing holder of the lock",
 		"A rollout whose first step names another host waits for the lock until that step times out")
-	lockConfirmed = stated("mirror confirm skips the lock and the check", "docs/reference.md",
+	lockConfirmed = stated("mirror confirm skips the lock and the check",
 		"On this host, the next run skips its restart lock")
-	expirySkipsCheck = stated("an expiry skips the check", "docs/restart-lock.md",
+	repairDuringProbe = stated("a repair of a failing holder started during the probe of another mirror",
+		"A command may start during the probe of another mirror for the same write, to repair a holder that fails")
+	repairOfSameWrite = stated("the repair of one part of a write shared the lock with the other part",
+		"also releases hosts that hold other files of the same write")
+	shareOfPresent = stated("a percentage in waves left out a host that was off when the change began",
+		"A percentage may leave out hosts that were off when the change began")
+	noLongerRead = stated("hosts took a write one by one, because their template stopped reading one of its values",
+		"its new text still reads every value of the change")
+	expirySkipsCheck = stated("an expiry skips the check",
 		"An expired or revoked value was [removed by force]")
 )
 
 func TestLimitsOfGeneratedDeploysAreInTheManual(t *testing.T) {
-	for _, l := range limits {
-		page, err := os.ReadFile("../../../../" + l.page)
+	pages, err := filepath.Glob("../../../../docs/*.md")
+	must(t, err)
+	var words []string
+	for _, page := range append(pages, "../../../../ARCHITECTURE.md") {
+		text, err := os.ReadFile(page)
 		must(t, err)
-		if !strings.Contains(strings.Join(strings.Fields(string(page)), " "), l.quote) {
-			t.Errorf("%s no longer says %q: quote its new words, or remove the exception %q", l.page, l.quote, l.name)
+		words = append(words, strings.Fields(string(text))...)
+	}
+	manual := strings.Join(words, " ")
+	for _, l := range limits {
+		if !strings.Contains(manual, l.quote) {
+			t.Errorf("the manual no longer says %q: quote its new words, or remove the exception %q", l.quote, l.name)
 		}
 	}
 }

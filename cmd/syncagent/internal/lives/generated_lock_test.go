@@ -61,8 +61,10 @@ func (h *history) requireLock() {
 // noteProbe ends the time in which an application is down. New files are probed for the hold, and others until the probe passes.
 func (a *lockedApp) noteProbe(r appRun) {
 	if a.down {
-		a.upAt, a.onTrial = r.at, a.onTrial || r.failed()
+		a.upAt = r.at
 	}
+	inHold := a.wellAt < forever && r.at <= a.wellAt+a.hold+jitter // files that it has loaded before may be on trial again
+	a.onTrial = a.onTrial || (r.failed() && (a.down || inHold))
 	if !r.passed() {
 		a.wellAt = forever
 		return
@@ -136,14 +138,34 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 		switch {
 		case len(fresh) == 0 || len(other.fresh) == 0:
 			h.seen.add("no law applies", "a restart during a probe, where no new word shows the write")
-		case isFailing || slices.ContainsFunc(fresh, isOfSameWrite):
-			h.seen.add("judged", "restarts during a probe, for the same write or a repair")
+		case slices.ContainsFunc(fresh, isOfSameWrite):
+			h.seen.add("judged", "restarts during a probe, for the same write")
+		case isFailing:
+			h.excuse(repairDuringProbe)
+		case h.replacesPartOf(other.app, other.fresh, fresh, r.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
+			h.excuse(repairOfSameWrite)
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
 		default:
 			h.breach("the lock", "%v came during the probe of %s, which tests another write", r, other.app)
 		}
 	}
+}
+
+// replacesPartOf reports whether an application gets some words in place of its part of the write of other words, which it had not run
+// well by a time.
+func (h *history) replacesPartOf(a *app, words, others []*word, until time.Duration) bool {
+	return slices.ContainsFunc(words, func(w *word) bool {
+		for old := w.deploy.before[w.path]; old != nil && old.deploy != nil; old = old.deploy.before[w.path] {
+			if h.ranWith(a, old, succeeded, until) && !a.notices(old) {
+				return false
+			}
+			if slices.ContainsFunc(others, func(o *word) bool { return o.deploy == old.deploy }) {
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // removes reports whether a deploy removes a value of an application.

@@ -15,9 +15,10 @@ import (
 // otherwise the log does not tell which change a command is for.
 
 const (
-	lostAfter = 5 * time.Minute // waves wait so long for a host that has fallen silent
-	reaction  = 3 * time.Second // for a host to notice that its turn has come, and to take its lock
-	jitter    = 10 * time.Millisecond
+	lostAfter  = 5 * time.Minute  // waves wait so long for a host that has fallen silent
+	unclearFor = 20 * time.Second // and so long for one that fails with its old files too
+	reaction   = 3 * time.Second  // for a host to notice that its turn has come, and to take its lock
+	jitter     = 10 * time.Millisecond
 )
 
 // turn is the time in which an application tested the files of a deploy.
@@ -77,6 +78,10 @@ func (h *history) requirePace() {
 		} else {
 			h.requireWaves(d, turns, calm)
 		}
+		if calm && !d.isRollout() {
+			h.requireStop(d, turns, until)
+			h.requireWholeWrite(d, turns, until)
+		}
 		if calm {
 			h.requireOneRestart(d, turns, until)
 		}
@@ -120,23 +125,94 @@ func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
 		if t.waves == "" || len(before) == 0 {
 			continue
 		}
-		opens := forever // when the waves have room for one more
-		for _, at := range append([]time.Duration{d.began}, healthyTimes(before)...) {
-			healthy := len(those(before, func(other turn) bool { return other.healthy() <= at }))
-			if roomIn(t.waves, healthy, n) > len(before) {
-				opens = min(opens, at)
-			}
-		}
+		opens := t.roomAt(d, before, n)
+		absent := len(those(h.peersOf(t.app), func(a *app) bool {
+			return a.node.joined >= d.began || h.troubled(a.node, d.began, before[0].began, troubleKind.silences)
+		}))
 		h.seen.add("judged", "turns in waves")
 		switch {
 		case t.began+jitter < opens && t.lock && t.check && h.haveAllFailedTheirCheck(d, before, t.began):
 			h.excuse(ownCheck)
+		case t.began+jitter < opens && t.began+jitter >= t.roomAt(d, before, n-absent):
+			h.excuse(shareOfPresent)
+		case t.began+jitter < opens && h.followsUnclearFailure(before, t):
+			h.excuse(canaryUnclear)
 		case t.began+jitter < opens && h.mayBeReplaced(d, before, t):
 			h.seen.add("no law applies", "the size of a wave after a host has been lost or has returned")
 		case t.began+jitter < opens:
 			h.breach("pace", "%s began at %v as host %d of the waves %s, before enough hosts had passed their hold", t.app, t.began, len(before)+1, t.waves)
-		case calm && h.hasWavesToItself(d, t.app) && t.began > max(opens, before[0].began)+reaction+min(d.delay()/4, 5*time.Second):
+		case !calm || !h.hasWavesToItself(d, t.app) || t.began <= max(opens, before[0].began)+reaction+min(d.delay()/4, 5*time.Second):
+		case slices.ContainsFunc(d.change.paths(), func(p string) bool { return t.follows(d.before, p) && !t.follows(d.after(), p) }):
+			h.excuse(noLongerRead)
+		default:
 			h.breach("pace", "the waves %s had room for %s at %v, but it began at %v", t.waves, t.app, opens, t.began)
+		}
+	}
+}
+
+// roomAt returns when waves of n hosts have room for a turn, given those before it.
+func (t turn) roomAt(d *deploy, before []turn, n int) time.Duration {
+	opens := forever
+	for _, at := range append([]time.Duration{d.began}, healthyTimes(before)...) {
+		healthy := len(those(before, func(other turn) bool { return other.healthy() <= at }))
+		if roomIn(t.waves, healthy, n) > len(before) {
+			opens = min(opens, at)
+		}
+	}
+	return opens
+}
+
+// followsUnclearFailure reports whether a turn takes the place of the only one before it, which has long failed with its old files too.
+func (h *history) followsUnclearFailure(before []turn, t turn) bool {
+	first := before[0]
+	return len(before) == 1 && first.began+unclearFor <= t.began+jitter && h.failedWithoutChange(first, t.began)
+}
+
+// failedWithoutChange reports whether a restart or probe has failed with other files than those of a turn, from then until a time.
+func (h *history) failedWithoutChange(t turn, until time.Duration) bool {
+	runs := those(h.book.since(t.began), func(r appRun) bool { return r.app == t.app && r.at < until })
+	return slices.ContainsFunc(runs, func(r appRun) bool {
+		return r.failed() && r.command != checkCommand && !slices.Equal(r.words, runs[0].words)
+	})
+}
+
+// refusedAt returns when an application had clearly refused the files of its turn, by the runs until a time; forever: it had not.
+func (h *history) refusedAt(d *deploy, t turn, until time.Duration) time.Duration {
+	runs := those(h.book.since(t.began), func(r appRun) bool { return r.app == t.app && r.at < until })
+	first := slices.IndexFunc(runs, appRun.failed)
+	switch {
+	case first < 0 || !t.suffersFrom(d.after()) || h.failedWithoutChange(t, until):
+		return forever
+	case runs[first].command != checkCommand && (t.rollback || t.probe): // the old files show whose fault it was
+		return runs[len(runs)-1].ended
+	}
+	return runs[first].ended
+}
+
+// requireStop requires that no host begins a write that another host of its program has refused, however many have passed it.
+func (h *history) requireStop(d *deploy, turns []turn, until time.Duration) {
+	for _, refuser := range those(turns, func(t turn) bool { return t.waves != "" && h.refusedAt(d, t, until) < forever }) {
+		h.seen.add("judged", "refusals in waves")
+		at := h.refusedAt(d, refuser, until)
+		for _, t := range those(turns, func(t turn) bool { return t.program == refuser.program && t.began > at+reaction }) {
+			if !t.lock || !h.haveAllFailedTheirCheck(d, []turn{refuser}, t.began) {
+				h.breach("pace", "%s began at %v, although %s had refused the write at %v", t.app, t.began, refuser.app, at)
+			}
+			h.excuse(ownCheck)
+		}
+	}
+}
+
+// requireWholeWrite requires that the mirrors with waves of one host take a write together, or not at all.
+func (h *history) requireWholeWrite(d *deploy, turns []turn, until time.Duration) {
+	inWaves := func(a *app) bool { return a.waves != "" && a.hasCommands() && !a.lock && a.isChangedBy(d) }
+	for _, t := range those(turns, func(t turn) bool { return inWaves(t.app) && t.began+2*reaction < until }) {
+		for _, other := range those(t.node.apps, func(a *app) bool { return a != t.app && inWaves(a) }) {
+			h.seen.add("judged", "writes for two mirrors of a host")
+			hasBegun := slices.ContainsFunc(turns, func(o turn) bool { return o.app == other })
+			if !hasBegun && h.refusedAt(d, t, until) == forever && !h.failedWithoutChange(t, until) {
+				h.breach("pace", "%s has taken its part of a write at %v, and %s has not", t.app, t.began, other)
+			}
 		}
 	}
 }
@@ -186,6 +262,7 @@ func (h *history) requireStepSizes(d *deploy, calm bool) {
 	}
 	most := hostsWith(func(a *app) bool { return slices.ContainsFunc(d.change.paths(), a.uses) })
 	least := hostsWith(func(a *app) bool { return a.isChangedBy(d) })
+	h.requireAllSteps(d)
 	total := 0
 	for i, m := range d.moves {
 		h.seen.add("judged", "steps of rollouts")
@@ -208,6 +285,21 @@ func (h *history) requireStepSizes(d *deploy, calm bool) {
 		case calm && total < sizeOf(m.step, least):
 			h.breach("pace", "after the step %s, only %d of at least %d hosts have the change", m.step, total, least)
 		}
+	}
+}
+
+// requireAllSteps requires that a rollout takes the steps that were typed, in their order, and ends with all hosts.
+func (h *history) requireAllSteps(d *deploy) {
+	typed := slices.Compact(strings.Split(d.steps+",all", ","))
+	var taken []string
+	for _, m := range those(d.moves, func(m move) bool { return m.step != "" }) {
+		taken = append(taken, m.step)
+	}
+	if !d.stored {
+		typed = typed[:min(len(typed), len(taken))]
+	}
+	if !d.interrupted && len(taken) > 0 && !slices.Equal(taken, typed) {
+		h.breach("pace", "the rollout has taken the steps %v, want %v", taken, typed)
 	}
 }
 
@@ -347,6 +439,9 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 		allowed += time.Duration(1+len(idle)) * (d.hold + 2*time.Second)
 	}
 	allowed += reaction + min(d.delay()/4, 5*time.Second)
+	if slices.ContainsFunc(turns, func(t turn) bool { return h.failedWithoutChange(t, until) }) {
+		allowed += unclearFor
+	}
 	h.seen.add("judged", "idle times of deploys")
 	busy, verdict := d.began, forever
 	for _, r := range append(those(h.book.since(d.began), func(r appRun) bool { return r.at <= end }), appRun{at: end, ended: end}) {
@@ -363,15 +458,20 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 	}
 }
 
-// requireOthersGoOn requires that a good write reaches the other hosts while one is away. Waves wait for that one only if it may have
+// requireOthersGoOn requires that a good write reaches the other hosts while one is away or dead. Waves wait for that one only if it may have
 // the change. A lock waits without end, and with it the rest of a write.
 func (h *history) requireOthersGoOn(d *deploy, away *trouble) {
 	hasLock := slices.ContainsFunc(h.apps(), func(a *app) bool { return a.lock && slices.ContainsFunc(d.change.paths(), a.uses) })
-	if hasLock || !d.stored || h.isHarmful(h.stock) || d.way == "put --ttl" || !away.kind.silences() {
+	blamesChange := func(a *app) bool { return slices.ContainsFunc(d.change.paths(), a.uses) && !a.rollback && !a.probe }
+	isSkipped := away.kind.silences() || (away.kind == appsDead && !slices.ContainsFunc(away.nodes[0].apps, blamesChange))
+	if hasLock || !d.stored || h.isHarmful(h.stock) || d.way == "put --ttl" || !isSkipped {
 		h.pass(2*hearing, nil)
 		return
 	}
 	limit := 50 * time.Second
+	if away.kind == appsDead {
+		limit += 2 * unclearFor
+	}
 	if away.from > d.began {
 		limit += lostAfter
 	}

@@ -99,6 +99,10 @@ func (h *history) requireSecrecyAtTheEnd() {
 
 // requireErased requires that an erasure in a fleet at rest succeeds, and leaves no old version of its path in any file.
 func (h *history) requireErased(p string, r result) {
+	if r.code == cli.ExitReplicas && strings.Contains(r.stderr, "set-aside: ") && len(h.troublesWithin(0, forever, localEdit.is)) > 0 {
+		h.seen.add("no law applies", "an erasure that names the copy of a local edit, which the operator has to remove")
+		return
+	}
 	if r.code != cli.ExitOK {
 		h.breach("truth", "an erasure among healthy hosts has exit code %d", r.code)
 	}

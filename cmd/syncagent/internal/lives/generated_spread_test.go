@@ -85,7 +85,7 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 	if w.flaw == typo && l.check {
 		h.breach("spread", "%s has loaded %v, which its check refuses", l.app, w)
 	}
-	canaries := those(earlier, func(e load) bool { return e.program == l.program })
+	canaries := those(earlier, func(e load) bool { return e.program == l.program && e.notices(w) })
 	hasPassedForIt := func(e load) bool { return h.standsIn(e.app, l.app, w) && h.ranWith(e.app, w, succeeded, l.at) }
 	hasLongFailed := func(e load) bool { return h.ranWith(e.app, w, refused, l.at-hearing) }
 	by := h.broughtBy(w, l)

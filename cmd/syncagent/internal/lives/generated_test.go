@@ -23,7 +23,8 @@ import (
 //	record    what those commands have seen, and what the operator has done
 //	fleet     roles, hosts and rights
 //	history   the operator's changes, repairs and erasures
-//	chapters  the kinds of stories of which a history is made
+//	chapters  the kinds of stories of which a history is made; those about waves, rollouts and locks have files of their own
+//	subjects  which fleets and chapters a seed gets
 //	deploy    the commands that make one change
 //	troubles  what happens to hosts meanwhile
 //	laws      the judge, with spread, pace, lock and secrecy in files of their own

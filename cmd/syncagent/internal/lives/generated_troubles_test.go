@@ -22,6 +22,7 @@ const (
 	agentRestart troubleKind = "an agent restarts"
 	networkCut   troubleKind = "the network is cut"
 	slowServices troubleKind = "calls of services are delayed"
+	servicesOff  troubleKind = "the services of a host are stopped"
 	appsDead     troubleKind = "the applications of a host are dead"
 	localEdit    troubleKind = "a file is edited locally"
 	maintenance  troubleKind = "a host is marked for maintenance"
@@ -33,7 +34,7 @@ var troubleKinds = []troubleKind{
 
 // isMild reports whether a host still counts as healthy, so that a good change must succeed.
 func (k troubleKind) isMild() bool {
-	return k != hostOff && k != networkCut && k != appsDead && k != maintenance
+	return k != hostOff && k != networkCut && k != appsDead && k != maintenance && k != servicesOff
 }
 
 // silences reports whether the host does not answer some others.
@@ -50,8 +51,9 @@ type trouble struct {
 	kind        troubleKind
 	nodes       []*node // for a cut, one of its sides
 	from, until time.Duration
-	aims        bool // it hits the host whose command ran last, which often is the canary
-	edited      *app // by a local edit
+	aims        bool         // it hits the host whose command ran last, which often is the canary
+	awaits      func() *node // returns its host once it is to begin; nil: it has its time
+	edited      *app         // by a local edit
 	luck        luck
 	end         func() // nil: it has not begun
 }
@@ -107,6 +109,28 @@ func (ts *troubles) plan(l luck, delay time.Duration) {
 	if len(t.nodes) > 0 && !slices.ContainsFunc(ts.agenda, t.clashes) {
 		ts.agenda = append(ts.agenda, t)
 	}
+}
+
+// afflict begins a trouble at once.
+func (ts *troubles) afflict(kind troubleKind, length time.Duration, nodes ...*node) *trouble {
+	t := &trouble{kind: kind, nodes: nodes, until: ts.book.now() + length}
+	ts.agenda = append(ts.agenda, t)
+	ts.advance(t)
+	return t
+}
+
+// ambush plans a trouble for the host that is the next to restart a program. It begins some time after the start of that command.
+func (ts *troubles) ambush(kind troubleKind, length time.Duration, p *program, delay time.Duration) {
+	now := ts.book.now()
+	awaits := func() *node {
+		for _, r := range ts.book.since(now) {
+			if r.app.program == p && r.command == restartCommand && r.at+delay <= ts.book.now() {
+				return r.app.node
+			}
+		}
+		return nil
+	}
+	ts.agenda = append(ts.agenda, &trouble{kind: kind, from: now + tick/2, until: now + tick/2 + length, awaits: awaits})
 }
 
 // aim turns a trouble to the host whose command ran last, if that is free for it.
@@ -168,6 +192,14 @@ func (ts *troubles) endAll() {
 
 // advance begins or ends a trouble.
 func (ts *troubles) advance(t *trouble) {
+	if t.end == nil && t.awaits != nil {
+		n := t.awaits()
+		if n == nil {
+			t.from, t.until = t.from+tick, t.until+tick
+			return
+		}
+		t.nodes = []*node{n}
+	}
 	if t.end == nil && t.aims {
 		ts.aim(t)
 	}
@@ -202,6 +234,9 @@ func (ts *troubles) begin(t *trouble) (end func()) {
 	case agentRestart:
 		forEach(t.nodes, (*node).stopAgent)
 		return func() { forEach(t.nodes, (*node).startAgent) }
+	case servicesOff:
+		n.haltServices()
+		return func() { ts.startServices(n) }
 	case networkCut:
 		return ts.cutOff(t.nodes)
 	case slowServices:
@@ -216,7 +251,7 @@ func (ts *troubles) begin(t *trouble) (end func()) {
 	case hostJoins:
 		ts.install(n)
 	case localEdit:
-		t.edited = oneOf(t.luck, n.apps...)
+		t.edited = cmp.Or(t.edited, oneOf(t.luck, n.apps...))
 		ts.edit(t.luck, t.edited)
 	}
 	return func() {}
@@ -247,6 +282,13 @@ func forEach(nodes []*node, do func(*node)) {
 	for _, n := range nodes {
 		do(n)
 	}
+}
+
+// editLocally edits a file of an application at once.
+func (h *history) editLocally(a *app) {
+	t := &trouble{kind: localEdit, nodes: []*node{a.node}, until: h.book.now() + 12*time.Second, edited: a, luck: h.luck}
+	h.agenda = append(h.agenda, t)
+	h.advance(t)
 }
 
 // edit changes a file behind the back of its mirror.

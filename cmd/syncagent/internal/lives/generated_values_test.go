@@ -58,7 +58,8 @@ type word struct {
 	number int
 	path   string
 	flaw   flaw
-	victim string // the role that it harms, or everybody
+	victim string // the role or the host that it harms, or everybody
+	ruins  int    // after it, an application fails with any files until it loads a word with this number or a higher one; 0: it does not
 
 	batch []*word // the words that the same write gives to all hosts of a role, each below its own name; nil: it is alone
 
@@ -75,7 +76,9 @@ func (w *word) String() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s%03d_%s_%s", wordMark, w.number, w.flaw, w.victim), "_")
 }
 
-func (w *word) harms(role string) bool { return w.victim == everybody || w.victim == role }
+func (w *word) harms(a *app) bool {
+	return w.victim == everybody || w.victim == a.role || w.victim == a.node.name
+}
 
 // hasExpired reports false for nil.
 func (w *word) hasExpired(at time.Duration) bool { return w != nil && w.expires > 0 && w.expires <= at }

@@ -1,0 +1,136 @@
+package lives
+
+import (
+	"slices"
+	"time"
+)
+
+// These chapters each bring about the situation of some rules of the restart lock. In each, a second host wants the lock at the moment
+// at which it must not get it.
+var (
+	failingHolderChapter  = &chapter{"a holder that keeps failing", (*history).hasLock, (*history).failUnderLock}
+	troubledHolderChapter = &chapter{"a holder that is interrupted", (*history).hasLock, (*history).interruptHolder}
+	blockedLockChapter    = &chapter{"a member that is silent or marked", (*history).hasLock, (*history).blockLock}
+	wayBackChapter        = &chapter{"a rollout that goes back under a lock", (*history).takesStepsUnderLock, (*history).goBackUnderLock}
+	checkInPlaceChapter   = &chapter{"a check that fails with the files in place", (*history).checksUnderLock, (*history).failCheckInPlace}
+	twoMirrorsChapter     = &chapter{"two writes for two mirrors of a lock", (*history).probesBesideAnother, (*history).writeDuringProbe}
+	revivalChapter        = &chapter{"a member that needs a new value", (*history).checksUnderLock, (*history).reviveMember}
+)
+
+func (h *history) hasLock(a *app) bool { return a.lock && len(h.peersOf(a)) > 0 }
+
+func (h *history) checksUnderLock(a *app) bool { return h.hasLock(a) && a.check }
+
+func (h *history) takesStepsUnderLock(a *app) bool { return h.hasLock(a) && h.takesSteps(a) }
+
+func (h *history) probesBesideAnother(a *app) bool {
+	return h.hasLock(a) && a.probe && len(a.lockMates()) > 0
+}
+
+// lockMates returns the other applications of the host that have the lock.
+func (a *app) lockMates() []*app {
+	return those(a.node.apps, func(other *app) bool { return other != a && other.lock })
+}
+
+// drawStop returns a way in which the mirror of an application stops for a while.
+func (h *history) drawStop(a *app) (kind troubleKind, length time.Duration) {
+	if a.service && h.luck.percent(60) {
+		return servicesOff, 25 * time.Second
+	}
+	return oneOf(h.luck, agentRestart, agentRestart, hostReboots), oneOf(h.luck, 0, time.Second, 3*time.Second)
+}
+
+// failUnderLock makes a write that takes the holder down until it is repaired. Its mirror often restarts, and another host has an edit to undo.
+func (h *history) failUnderLock(aim *app) {
+	l := h.luck
+	h.perform(&deploy{change: h.drawRuin(aim, oneOf(l, aim.role, aim.node.name)), way: "batch"})
+	holder := h.awaitFailure()
+	if holder != nil && h.hasLock(holder) {
+		h.editLocally(oneOf(l, h.peersOf(holder)...))
+		h.pass(12*time.Second, nil)
+		kind, length := h.drawStop(holder)
+		h.afflict(kind, length, holder.node)
+		h.pass(length+12*time.Second, nil)
+	}
+	h.endAll()
+	h.pass(reaction, nil)
+	h.repair(false)
+}
+
+// interruptHolder stops or cuts off the first holder during its restart or its probe.
+func (h *history) interruptHolder(aim *app) {
+	kind, length := h.drawStop(aim)
+	if h.luck.percent(25) {
+		kind, length = networkCut, 25*time.Second
+	}
+	h.ambush(kind, length, aim.program, 0)
+	h.perform(&deploy{change: h.drawShared(aim), way: "batch"})
+	h.pass(length+8*time.Second, nil)
+}
+
+// blockLock makes a write while a member is off, cut off or marked, and one more in each of the other ways.
+func (h *history) blockLock(aim *app) {
+	l := h.luck
+	for _, kind := range []troubleKind{oneOf(l, hostOff, networkCut), maintenance} {
+		h.afflict(kind, forever, oneOf(l, h.peersOf(aim)...).node)
+		h.pass(time.Second, nil)
+		h.perform(&deploy{change: h.drawShared(aim), way: "batch"})
+		h.pass(oneOf(l, 8*time.Second, 20*time.Second), nil)
+		h.endAll()
+		h.requireProgress()
+		h.open(h.driver, "the fleet is whole again")
+	}
+}
+
+// goBackUnderLock has the last host refuse a rollout, so that all others want the lock at once.
+func (h *history) goBackUnderLock(aim *app) {
+	last := slices.MaxFunc(append(h.peersOf(aim), aim), func(a, b *app) int { return cmpNames(a.node, b.node) })
+	d := h.drawRollout(h.drawFault(last, last.node.name))
+	d.steps = oneOf(h.luck, "1,2,all", "2,all", "1,all")
+	if h.luck.percent(50) { // then the last host has to go back, too
+		h.addProbe(d, 100)
+	}
+	h.perform(d)
+	h.requireWayBack(d)
+	h.repair(false)
+}
+
+// failCheckInPlace takes a member down, and gives another one a cause to restart that does not wait: an edit, or a rollout that goes back.
+func (h *history) failCheckInPlace(aim *app) {
+	l, other := h.luck, oneOf(h.luck, h.peersOf(aim)...)
+	if !h.takesSteps(aim) || l.percent(40) {
+		h.afflict(appsDead, forever, other.node)
+		h.editLocally(aim)
+		h.pass(16*time.Second, nil)
+		return
+	}
+	d := &deploy{change: h.drawShared(aim), way: "rollout", prefix: topPrefix, steps: aim.node.name + ",all", hold: time.Minute, waits: true}
+	h.attend(d, 12*time.Second, h.prepare(d)...)
+	h.afflict(appsDead, forever, other.node)
+	d.waits = false
+	h.attend(d, forever, "rollout", "stop", d.prefix)
+	h.requireTruth(d)
+	h.requireWayBack(d)
+}
+
+// writeDuringProbe writes a file of one mirror while the holder probes another.
+func (h *history) writeDuringProbe(aim *app) {
+	first := h.drawShared(aim)
+	h.perform(&deploy{change: first, way: "batch"})
+	h.awaitRun(func(r appRun) bool { return r.app.program == aim.program && r.command == restartCommand })
+	h.perform(&deploy{change: h.drawRewrite(oneOf(h.luck, aim.lockMates()...), first), way: "batch"})
+}
+
+// reviveMember takes an application down in a way that only a new value repairs, such as an expired certificate.
+func (h *history) reviveMember(a *app) {
+	if len(h.shownPaths(a)) == 0 {
+		return
+	}
+	h.takeDown(a)
+	h.perform(&deploy{change: h.drawRewrite(a, nil), way: "batch"})
+}
+
+func (h *history) takeDown(a *app) {
+	h.book.note("%s is down until it loads a new value", a)
+	h.machinery.with(func() { h.machinery.processes[a].needs = len(h.words) })
+}
