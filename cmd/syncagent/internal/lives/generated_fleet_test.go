@@ -84,17 +84,18 @@ func newEstate(t *testing.T, seed uint64, seen tally) *estate {
 func (e *estate) draw() {
 	l := newLuck(e.seed, 0)
 	subject := subjectOf(e.seed)
-	sizes := subject.sizes[roundOf(e.seed)*7%len(subject.sizes)]
-	if l.percent(30) {
+	sizes := subject.sizes[roundOf(e.seed)%len(subject.sizes)]
+	if subject == anySubject || l.percent(15) {
 		sizes = oneOf(l, subject.sizes...)
 	}
-	waves := oneOf(l, "1,all", "1,all", "1,all", "1,50%,all", "1,+1")
+	choices := []string{"1,all", "1,all", "1,50%,all", "1,+1"}
 	switch {
 	case sizes[0] > 3:
-		waves = oneOf(l, "1,all", "1,50%,all", "1,50%,all", "1,2,all", "1,+1", "1,+2", "1,+2", "30%,all", "1,3")
+		choices = []string{"1,+2", "1,50%,all", "1,all", "1,+1", "1,2,all", "30%,all", "1,+2", "1,3"}
 	case sizes[0] == 3:
-		waves = oneOf(l, "1,all", "1,50%,all", "1,2", "1,+1", "1,+1")
+		choices = []string{"1,+1", "1,50%,all", "1,+1", "1,all"}
 	}
+	waves := choices[roundOf(e.seed)%len(choices)]
 	for i, size := range sizes {
 		r := e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves, len(sizes) > 1 && l.percent(60))
 		subject.shape(l, &r, i)

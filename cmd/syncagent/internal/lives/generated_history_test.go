@@ -347,8 +347,12 @@ func (h *history) confirmRemovals() {
 		}
 		if slices.Contains(a.node.condition().Mirrors, mirrorState{a.target(), "held"}) {
 			h.seen.add("event", "a held removal is confirmed")
-			h.forced = append(h.forced, forcing{a, h.book.now()})
-			h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "-y"))
+			h.confirm(a)
 		}
 	}
+}
+
+func (h *history) confirm(a *app) {
+	h.forced = append(h.forced, forcing{a, h.book.now()})
+	h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "-y"))
 }

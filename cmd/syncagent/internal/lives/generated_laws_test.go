@@ -383,7 +383,8 @@ func (h *history) repairsOnlyStoppedText(d *deploy) bool {
 func (h *history) namesAnotherThanTheFailingHolder(d *deploy) bool {
 	first, _, _ := strings.Cut(d.steps, ",")
 	return slices.ContainsFunc(h.apps(), func(a *app) bool {
-		runsBad := slices.ContainsFunc(d.before.bad(), func(p string) bool { return lastRun(d.runs, a, restartCommand).has(d.before[p]) })
+		last := lastRun(those(d.runs, func(r appRun) bool { return r.result != stillRuns }), a, restartCommand)
+		runsBad := last.failed() || slices.ContainsFunc(d.before.bad(), func(p string) bool { return last.has(d.before[p]) })
 		return runsBad && strings.Contains(errorLine.FindString(d.result.stderr), ": "+first+" is not done: "+a.node.name+" blocks the restart lock")
 	})
 }

@@ -83,11 +83,13 @@ var (
 	repairDuringProbe = stated("a repair of a failing holder started during the probe of another mirror",
 		"A command may start during the probe of another mirror for the same write, to repair a holder that fails")
 	repairOfSameWrite = stated("the repair of one part of a write shared the lock with the other part",
-		"also releases hosts that hold other files of the same write")
+		"A repair counts as part of the write that it replaces")
 	shareOfPresent = stated("a percentage in waves left out a host that was off when the change began",
 		"A percentage may leave out hosts that were off when the change began")
 	noLongerRead = stated("hosts took a write one by one, because their template stopped reading one of its values",
-		"its new text still reads every value of the change")
+		"For a template, its new text still reads every value of the change")
+	sameTextCanary = stated("an added canary whose template kept its text had no hold for its other files",
+		"An added canary of that kind needs no hold")
 	expirySkipsCheck = stated("an expiry skips the check",
 		"An expired or revoked value was [removed by force]")
 )

@@ -11,13 +11,16 @@ var (
 	failingHolderChapter  = &chapter{"a holder that keeps failing", (*history).hasLock, (*history).failUnderLock}
 	troubledHolderChapter = &chapter{"a holder that is interrupted", (*history).hasLock, (*history).interruptHolder}
 	blockedLockChapter    = &chapter{"a member that is silent or marked", (*history).hasLock, (*history).blockLock}
-	wayBackChapter        = &chapter{"a rollout that goes back under a lock", (*history).takesStepsUnderLock, (*history).goBackUnderLock}
+	forcedLockChapter     = &chapter{"a lock that the operator skips", (*history).hasLockWithoutWaves, (*history).forceLock}
+	wayBackChapter        = &chapter{"old files that come back under a lock", (*history).takesStepsUnderLock, (*history).goBackUnderLock}
 	checkInPlaceChapter   = &chapter{"a check that fails with the files in place", (*history).checksUnderLock, (*history).failCheckInPlace}
 	twoMirrorsChapter     = &chapter{"two writes for two mirrors of a lock", (*history).probesBesideAnother, (*history).writeDuringProbe}
 	revivalChapter        = &chapter{"a member that needs a new value", (*history).checksUnderLock, (*history).reviveMember}
 )
 
 func (h *history) hasLock(a *app) bool { return a.lock && len(h.peersOf(a)) > 0 }
+
+func (h *history) hasLockWithoutWaves(a *app) bool { return h.hasLock(a) && a.waves == "" }
 
 func (h *history) checksUnderLock(a *app) bool { return h.hasLock(a) && a.check }
 
@@ -68,7 +71,7 @@ func (h *history) interruptHolder(aim *app) {
 	h.pass(length+8*time.Second, nil)
 }
 
-// blockLock makes a write while a member is off, cut off or marked, and one more in each of the other ways.
+// blockLock makes a write while a member is off or cut off, and another one while a member is marked.
 func (h *history) blockLock(aim *app) {
 	l := h.luck
 	for _, kind := range []troubleKind{oneOf(l, hostOff, networkCut), maintenance} {
@@ -82,8 +85,30 @@ func (h *history) blockLock(aim *app) {
 	}
 }
 
-// goBackUnderLock has the last host refuse a rollout, so that all others want the lock at once.
+// forceLock confirms a change that waits for a member that is off. That skips the lock once, so the next write waits again.
+func (h *history) forceLock(aim *app) {
+	h.afflict(hostOff, forever, oneOf(h.luck, h.peersOf(aim)...).node)
+	h.pass(time.Second, nil)
+	h.perform(&deploy{change: h.drawShared(aim), way: "batch"})
+	h.pass(5*time.Second, nil)
+	h.confirm(aim)
+	left := h.await(hearing, func() string { return aim.lacks(h.stock, h.book.all()) })
+	if left != "" && len(aim.lockMates()) == 0 {
+		h.breach("progress", "after the confirmation, %s", left)
+	}
+	h.pass(aim.hold+2*reaction, nil)
+	h.perform(&deploy{change: h.drawShared(aim), way: "batch"})
+	h.pass(8*time.Second, nil)
+}
+
+// goBackUnderLock has the last host refuse a rollout, or edits a file on all hosts, so that they want the lock at once.
 func (h *history) goBackUnderLock(aim *app) {
+	if h.luck.percent(30) { // edits that are undone also restart without a trial
+		for _, a := range append(h.peersOf(aim), aim) {
+			h.editLocally(a)
+		}
+		return
+	}
 	last := slices.MaxFunc(append(h.peersOf(aim), aim), func(a, b *app) int { return cmpNames(a.node, b.node) })
 	d := h.drawRollout(h.drawFault(last, last.node.name))
 	d.steps = oneOf(h.luck, "1,2,all", "2,all", "1,all")

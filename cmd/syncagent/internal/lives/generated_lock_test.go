@@ -43,7 +43,7 @@ func (h *history) requireLock() {
 			fresh := h.freshWords(runs, i)
 			if i >= h.lockJudged {
 				h.judgeRestart(a, r, fresh, rivals)
-				h.judgeAbsence(r, fresh, own, rivals)
+				h.judgeAbsence(a, r, fresh, own, rivals)
 				h.judgeProbes(r, fresh, own)
 			}
 			isFirst := a.restart.command == "" // the first files in an empty directory are not probed
@@ -106,7 +106,11 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 }
 
 // judgeAbsence requires that a host does not take the lock for a write that came after another host fell silent or was marked.
-func (h *history) judgeAbsence(r appRun, fresh []*word, own, rivals []*lockedApp) {
+func (h *history) judgeAbsence(a *lockedApp, r appRun, fresh []*word, own, rivals []*lockedApp) {
+	if h.wasForced(a.app, a.restart.at, r.at) {
+		h.excuse(lockConfirmed)
+		return
+	}
 	blocks := func(k troubleKind) bool { return k.silences() || k == maintenance }
 	for _, t := range h.troublesWithin(r.at, r.at, blocks) {
 		isHit := func(a *lockedApp) bool { return slices.Contains(t.nodes, a.node) }

@@ -207,6 +207,13 @@ func (h *history) requireStop(d *deploy, turns []turn, until time.Duration) {
 func (h *history) requireWholeWrite(d *deploy, turns []turn, until time.Duration) {
 	inWaves := func(a *app) bool { return a.waves != "" && a.hasCommands() && !a.lock && a.isChangedBy(d) }
 	for _, t := range those(turns, func(t turn) bool { return inWaves(t.app) && t.began+2*reaction < until }) {
+		stopsMidway := func(o turn) bool {
+			return o.began < t.began+reaction && o.suffersFrom(d.after()) && o.began > t.began-reaction/2
+		}
+		if slices.ContainsFunc(turns, stopsMidway) {
+			h.seen.add("no law applies", "the rest of a write that a host refuses in the same wave")
+			continue
+		}
 		for _, other := range those(t.node.apps, func(a *app) bool { return a != t.app && inWaves(a) }) {
 			h.seen.add("judged", "writes for two mirrors of a host")
 			hasBegun := slices.ContainsFunc(turns, func(o turn) bool { return o.app == other })
@@ -350,6 +357,13 @@ func sharesNewWord(d *deploy, one, other *app) bool {
 
 // requireHold requires that the hosts of the earlier steps of a rollout had been well for its hold when a turn began.
 func (h *history) requireHold(d *deploy, earlier []turn, next turn, what string) {
+	earlier = those(earlier, func(t turn) bool {
+		isSpared := t.passed < next.began && next.began < t.healthy()+d.hold+reaction && h.keptTextAsCanary(d, t.node)
+		if isSpared {
+			h.excuse(sameTextCanary)
+		}
+		return !isSpared
+	})
 	for _, t := range earlier {
 		well := t.passed
 		if t.probe {
@@ -382,6 +396,14 @@ func (h *history) requireHold(d *deploy, earlier []turn, next turn, what string)
 		}
 	}
 	h.breach("pace", "%s at %v, before the probe of the rollout had passed for its hold", what, next.began)
+}
+
+// keptTextAsCanary reports whether a rollout has added a host as a canary, and has left the text of one of its templates as it was.
+func (h *history) keptTextAsCanary(d *deploy, n *node) bool {
+	keepsText := func(a *app) bool {
+		return a.isTemplate() && slices.ContainsFunc(d.change.paths(), a.uses) && !a.isChangedBy(d)
+	}
+	return d.hasStepped(n) && d.moves[d.moveOf(n)].step == "" && slices.ContainsFunc(n.apps, keepsText)
 }
 
 // lacksCanary reports whether hosts of a role have begun a rollout before a turn of that role, and none of them has passed.

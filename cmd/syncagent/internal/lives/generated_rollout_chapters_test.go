@@ -2,6 +2,7 @@ package lives
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -31,8 +32,13 @@ func (h *history) drawRollout(change stock) *deploy {
 	return d
 }
 
+// rollOutWell rolls out a good change, which also removes the optional files.
 func (h *history) rollOutWell(aim *app) {
-	h.perform(h.drawRollout(h.widen(h.drawShared(aim))))
+	change := h.widen(h.drawShared(aim))
+	for _, p := range those(h.stock.paths(), func(p string) bool { return strings.HasSuffix(p, extraName) && change[p] == nil }) {
+		change[p] = nil
+	}
+	h.perform(h.drawRollout(change))
 }
 
 func (h *history) rollOutBadly(aim *app) {

@@ -18,12 +18,12 @@ type subject struct {
 
 var subjects = []*subject{
 	{
-		name: "waves", sizes: [][]int{{3}, {3}, {4}, {4}, {5}, {2, 2}, {2, 2}, {3, 2}, {3, 1}}, shape: shapeForWaves,
+		name: "waves", sizes: [][]int{{3}, {2, 2}, {4}, {3}, {3, 2}, {4}, {2, 2}, {3, 1}, {5}}, shape: shapeForWaves,
 		first: laterHostChapter, hand: 2,
 		deck: []*chapter{stoppedChapter, silentCanaryChapter, slowChapter, ruinChapter, stoppedChapter, mixedChapter, deadCanaryChapter, stoppedChapter, absenceChapter},
 	},
 	{
-		name: "rollouts", sizes: [][]int{{3}, {4}, {3, 1}, {2, 1}, {2, 2}, {2, 2}, {1, 2}, {1, 2, 1}, {2, 2, 1}, {1, 1, 1}}, shape: shapeForRollouts,
+		name: "rollouts", sizes: [][]int{{3}, {2, 2}, {2, 1}, {1, 2, 1}, {4}, {1, 1, 1}, {2, 2}, {3, 1}, {1, 2}, {2, 2, 1}}, shape: shapeForRollouts,
 		first: goodRolloutChapter, hand: 4,
 		deck: []*chapter{
 			badRolloutChapter, bystanderChapter, twoAdminsChapter, resumeChapter, silentStepChapter,
@@ -31,11 +31,11 @@ var subjects = []*subject{
 		},
 	},
 	{
-		name: "locks", sizes: [][]int{{2}, {2}, {3}, {3}, {3}, {2, 1}}, shape: shapeForLocks,
-		hand: 4,
+		name: "locks", sizes: [][]int{{3}, {2}, {3}, {2, 1}, {3}, {2}, {3}}, shape: shapeForLocks,
+		hand: 5,
 		deck: []*chapter{
 			failingHolderChapter, wayBackChapter, blockedLockChapter, checkInPlaceChapter, twoMirrorsChapter,
-			troubledHolderChapter, revivalChapter, mixedChapter,
+			troubledHolderChapter, revivalChapter, forcedLockChapter, mixedChapter,
 		},
 	},
 }
@@ -81,6 +81,9 @@ func shapeForWaves(l luck, r *role, i int) {
 		p.waves, p.onChange = r.waves, true
 		p.lock, p.sharesProcess = p.lock && locks, p.sharesProcess && locks
 	}
+	if p := r.programs[0]; r.size > 2 && l.percent(40) { // without overrides, so that all hosts count
+		p.layout, p.swap = oneOf(l, layouts[0], layouts[2], layouts[4], layouts[4]), false
+	}
 	if i == 0 && r.size < 5 && l.percent(50) {
 		r.size, r.grows = r.size+1, true
 	}
@@ -109,12 +112,14 @@ func shapeForLocks(l luck, r *role, i int) {
 	if l.percent(50) {
 		r.programs = append(r.programs, drawProgram(l, r.name, 2, r.waves, true))
 	}
-	if len(r.programs) > 1 && l.percent(60) { // each has files of its own
-		r.programs[0].layout, r.programs[1].layout = layouts[0], layouts[1]
+	if l.percent(60) { // mirrors, each with files of its own
+		for i, p := range r.programs {
+			p.layout = layouts[i]
+		}
 	}
-	waves, shared := oneOf(l, "", "", r.waves), len(r.programs) > 1 && l.percent(40)
+	waves, shared := oneOf(l, "", "", "", "1,all", r.waves), len(r.programs) > 1 && l.percent(40)
 	for _, p := range r.programs {
-		p.onChange, p.lock, p.check, p.probe = true, true, l.percent(70), l.percent(70)
+		p.onChange, p.lock, p.check, p.probe = true, true, l.percent(70), l.percent(80)
 		p.service = p.service || l.percent(20)
 		p.waves, p.shareOutput, p.sharesProcess = waves, p.shareOutput && waves != "", shared
 		p.hold = 3 * time.Second
