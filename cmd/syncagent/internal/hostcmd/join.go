@@ -139,7 +139,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 	}
 	cfg.Network = t.Network.String()
 	pinAdmins(&cfg, t.Admins)
-	cfg.Bootstrap = s.firstBootstrap(env, mergePeers(t.Bootstrap, peers))
+	cfg.Bootstrap = mergePeers(s.old.Bootstrap, mergePeers(t.Bootstrap, peers))
 	if faults := cfg.Check(); len(faults) > 0 {
 		return cli.Usagef("%s", faults[0])
 	}
