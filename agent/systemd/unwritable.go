@@ -23,8 +23,8 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// Unwritable names the directories of mirrors and templates that the service could not write, each with the remedy. Name is what {self}
-// stands for. Only root gets an answer, and only for the service's own configuration or a draft of it.
+// Unwritable names the directories that the service could not write, each with the remedy: data_dir, and those of mirrors and templates.
+// Name is what {self} stands for. Only root gets an answer, and only for the service's own configuration or a draft of it.
 func (s Service) Unwritable(ctx context.Context, cfg *config.Config, name string) (found []string) {
 	u := s.owner(cfg.DataDir)
 	isDraft := cfg.DataDir == config.Default().DataDir
@@ -40,6 +40,10 @@ func (s Service) Unwritable(ctx context.Context, cfg *config.Config, name string
 		return nil
 	}
 	groups, overrides := s.extraRights(ctx)
+	permitted := func(at string) bool { return overrides || mayWrite(u, groups, at) }
+	if why := box.obstacle(cfg.DataDir, permitted); why != "" {
+		found = append(found, fmt.Sprintf("data_dir: the agent's unit cannot write %s: %s", cfg.DataDir, why))
+	}
 	look := func(key, dir string, onlyMarks bool) {
 		if len(safepath.Existing(dir)) == 0 {
 			dir = selfpath.Expand(dir, name)
@@ -47,7 +51,7 @@ func (s Service) Unwritable(ctx context.Context, cfg *config.Config, name string
 		if onlyMarks && mirror.HasMarker(dir) {
 			return
 		}
-		if why := box.obstacle(dir, func(at string) bool { return overrides || mayWrite(u, groups, at) }); why != "" {
+		if why := box.obstacle(dir, permitted); why != "" {
 			found = append(found, fmt.Sprintf("%s: the agent's unit cannot write %s: "+
 				"take it out of this file, and run syncagent mirror or render with --service NAME; or, to leave it to the agent: %s", key, dir, why))
 		}
@@ -112,7 +116,10 @@ func sandboxOf(shown string) sandbox {
 	for key, below := range map[string]string{
 		"RuntimeDirectory": "/run", "StateDirectory": "/var/lib", "CacheDirectory": "/var/cache", "LogsDirectory": "/var/log", "BindPaths": "/",
 	} {
-		box.provided = append(box.provided, paths(key, below)...)
+		for _, path := range paths(key, below) {
+			_, whole := nearestExisting(path) // /var may be a link
+			box.provided = append(box.provided, whole)
+		}
 	}
 	for _, path := range paths("ReadWritePaths", "/") {
 		if behind, err := filepath.EvalSymlinks(path); err == nil { // systemd skips one that is missing

@@ -28,6 +28,7 @@ func TestSandboxNamesWhatTheUnitLacks(t *testing.T) {
 		{strict + "ReadWritePaths=-TOP/new", "TOP/new", true, "mkdir"},
 		{strict + `ReadWritePaths=/usr "-TOP/a b"`, "TOP/link/new", true, "^$"},
 		{strict + "RuntimeDirectory=syncagent", "/run/syncagent/conf", false, "^$"},
+		{strict + "BindPaths=TOP/link/new", "TOP/link/new", false, "^$"},
 		{"ProtectHome=yes\nReadWritePaths=/home", "/home/ann/conf", true, "another place"},
 		{"PrivateTmp=yes", "/tmp/conf", true, "another place"},
 		{"ProtectSystem=no", "/etc/conf", true, "^$"},

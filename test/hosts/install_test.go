@@ -6,7 +6,11 @@ func TestInstall(t *testing.T) {
 	const (
 		movesBack = "systemctl stop syncagent; mv -T /srv/syncagent /var/lib/syncagent; sed -i /^data_dir:/d /etc/syncagent/syncagent.yaml; " +
 			"rm /etc/systemd/system/syncagent.service.d/data.conf; systemctl daemon-reload; systemctl start syncagent"
-		followsServices = `echo '"@hosts": {mirrors: [{name: group, prefix: /group, dir: /srv/group}]}' >services.yaml; ` +
+		checkNeedsDropIn = "web1: cp -p /etc/syncagent/syncagent.yaml unmoved.yaml; " +
+			"sed -i -e '$a data_dir: /srv/syncagent' -e /^data_dir:/d /etc/syncagent/syncagent.yaml; " +
+			"syncagent config check --strict >checked 2>&1 && exit 1; grep ReadWritePaths=-/srv/syncagent checked; cp -p unmoved.yaml /etc/syncagent/syncagent.yaml"
+		reloadNeedsProgram = "web1: chmod 700 /usr/bin/syncagent; systemctl reload syncagent && exit 1; chmod 755 /usr/bin/syncagent; systemctl reload syncagent"
+		followsServices    = `echo '"@hosts": {mirrors: [{name: group, prefix: /group, dir: /srv/group}]}' >services.yaml; ` +
 			"syncagent put /group/a first; syncagent services apply services.yaml; syncagent services enable --wait"
 	)
 	r := network(t, 2, 0)
@@ -22,8 +26,8 @@ func TestInstall(t *testing.T) {
 			before: "web1: syncagent init --name web1; systemctl enable --now syncagent; syncagent mirror /certs/web /etc/ssl/web --service web",
 		},
 		example{ // web1 is still alone, so the value can only come from the moved store
-			begins: "systemctl stop syncagent", on: "web1", before: "web1: syncagent put /moved yes",
-			then: "web1: syncagent get /moved; syncagent put /moved again; [ ! -e /var/lib/syncagent/store ]",
+			begins: "systemctl stop syncagent", on: "web1", before: "web1: syncagent put /moved yes\n" + checkNeedsDropIn + "\n" + reloadNeedsProgram,
+			then: "web1: syncagent get /moved; syncagent put /moved again; syncagent config check --strict; [ ! -e /var/lib/syncagent/store ]",
 		},
 		example{
 			begins: "syncagent leave", on: "web1", then: "web1: syncagent get /certs/web/a | grep kept",
