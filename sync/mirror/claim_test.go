@@ -207,3 +207,23 @@ func TestFileOfAnEndedMirrorIsUnmanaged(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestFileThatASingleRunHasLeftIsUnmanaged(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "1"), put("/q/b", "2"))
+	whole, same, other := b.opt, b.single("a"), b.single("b")
+	same.Value, other.Value, other.Prefix = true, true, "/q"
+	for _, b.opt = range []Options{same, other} {
+		b.mustOnce()
+	}
+	b.src.write(del("/p/a"))
+	b.opt = whole
+	m := b.run()
+	eventually(t, "filled", m.Filled)
+	for path, want := range map[string]bool{"/p/a": true, "/p/b": false} {
+		if p, _ := m.Progress(path); p.Unmanaged != want {
+			t.Errorf("%s: %+v", path, p)
+		}
+	}
+}

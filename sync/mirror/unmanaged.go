@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
@@ -42,14 +43,20 @@ func (m *Mirror) hasFile(j *journal.Journal, rel string) bool {
 	return err == nil && !info.IsDir() || errors.Is(err, fs.ErrPermission)
 }
 
-// belongsToAnother reports whether a file is that of a template, or of a mirror below this one.
+// belongsToAnother reports whether a file is that of a template, or of a mirror below this one. The mirror of the same single value does
+// not count: it may have run only once, and then nobody else would say that the file of a deleted value is still there.
 func (m *Mirror) belongsToAnother(rel string) bool {
 	if m.o.File != "" {
 		return false
 	}
 	claims := func(dir, file string) bool {
 		_, err := m.disk.Lstat(filepath.Join(m.o.Dir, dir, fsys.MarkerOf(file)))
-		return err == nil && !rootdir.MarkerAt(filepath.Join(m.o.Dir, dir), file).Released
+		if err != nil {
+			return false
+		}
+		marker := rootdir.MarkerAt(filepath.Join(m.o.Dir, dir), file)
+		sameValue := marker.Value && record.Join(marker.Prefix, file) == m.o.absolute(rel)
+		return !marker.Released && !sameValue
 	}
 	for dir := layout.Parent(rel); dir != "."; dir = layout.Parent(dir) {
 		if claims(dir, "") {
