@@ -10,6 +10,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/conflict"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 )
 
@@ -145,7 +146,7 @@ func (n *Snapshot) gist(s *view.Slot) view.Gist {
 	}
 	return view.Gist{
 		Known: true, Removal: c.Kind == record.KindDelete, Hash: record.ID(stub[len(stub)-len(record.ID{}):]),
-		HasTTL: c.Expires != 0, Expired: c.IsStub || c.Expired(n.now),
+		Private: filemode.Private(c.Mode), HasTTL: c.Expires != 0, Expired: c.IsStub || c.Expired(n.now),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
 	"syncagent/internal/conflict"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -58,10 +59,28 @@ func (c *conflicts) answer(ctx context.Context, prefix string, takes func(path s
 		return c.screen(slices.DeleteFunc(r.Found, foreign))
 	case len(r.Saved) > 0:
 		saved := slices.DeleteFunc(r.Saved, foreign)
+		if err := c.markExposed(saved); err != nil {
+			return nil, err
+		}
 		c.reports.add(saved, c.nameOf(c.o.Store.Self()), now)
 		return nil, c.o.Store.CloseConflicts(ctx, saved)
 	}
 	return c.noticed(ctx, prefix, takes, now)
+}
+
+// markExposed sets Exposed of some conflicts.
+func (c *conflicts) markExposed(saved []conflict.Conflict) error {
+	snap, err := c.o.Store.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	for i, one := range saved {
+		lost, unread := snap.Version(one.Path, one.Other)
+		shown, absent := snap.Get(one.Path, false)
+		saved[i].Exposed = !one.OwnLost && unread == nil && absent == nil && filemode.Private(lost.Mode) && !filemode.Private(shown.Mode)
+	}
+	return nil
 }
 
 func (c *conflicts) nameOf(host record.PublicKey) string {

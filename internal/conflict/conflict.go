@@ -43,6 +43,7 @@ type Conflict struct {
 	Kind      Kind
 	Host      string // the author of Other; the agent sets it
 	Elsewhere bool   // the loser's content is not on this host
+	Exposed   bool   // the loser is private, and the path shows a public value; the agent sets it for the report
 	Copy      string // the path of its conflict copy
 	Kept      string // the file in the mirror's state directory that has it
 }
@@ -82,7 +83,11 @@ func (c *Conflict) Hint() string {
 	case c.OwnLost, c.Elsewhere: // the store of this host has no version to restore
 		return c.whereabouts()
 	}
-	return fmt.Sprintf("`syncagent restore %s %s` brings it back; %s", shell.Quote(c.Path), shell.Quote(c.Other.String()), c.whereabouts())
+	hint := fmt.Sprintf("`syncagent restore %s %s` brings it back; %s", shell.Quote(c.Path), shell.Quote(c.Other.String()), c.whereabouts())
+	if c.Exposed {
+		return "the lost edit was private, and the winner is public: if it is secret, run `chmod o-r` on its file. " + hint
+	}
+	return hint
 }
 
 // whereabouts says where a lost edit can be read.

@@ -11,6 +11,7 @@ type Gist struct {
 	Known   bool
 	Removal bool
 	Hash    record.ID // of the value
+	Private bool      // by its mode
 	HasTTL  bool
 	Expired bool
 }
@@ -18,6 +19,8 @@ type Gist struct {
 func (g Gist) sameAs(o Gist) bool {
 	return g.Known && o.Known && g.Removal == o.Removal && g.Hash == o.Hash
 }
+
+func (g Gist) isPublic() bool { return g.Known && !g.Removal && !g.Private }
 
 // Rivals has what decides which versions of a path have lost to a write of this agent that had not seen them.
 type Rivals struct {
@@ -76,15 +79,19 @@ func (r *Rivals) replacedByAuthor(i int) bool {
 }
 
 // bringsNews reports whether anything is lost with a slot. Nothing is if a later version has the same content, or if the slot only
-// repeats what this agent has replaced knowingly, as a renewal or a chmod does.
+// repeats what this agent has replaced knowingly, as a renewal or a chmod does. But a chmod that made the value private is lost if
+// the value is public now.
 func (r *Rivals) bringsNews(i int) bool {
 	lost := r.Gist(r.Slots[i])
 	same := func(s *Slot) bool { return lost.sameAs(r.Gist(s)) }
-	if lost.Expired || slices.ContainsFunc(r.Slots[:i], same) {
-		return false
-	}
 	seen := slices.DeleteFunc(slices.Clone(r.Slots[i+1:]), r.isLate)
 	switch {
+	case lost.Expired:
+		return false
+	case lost.Private && len(seen) > 0 && r.Gist(seen[0]).isPublic() && r.Gist(r.Slots[0]).isPublic():
+		return true
+	case slices.ContainsFunc(r.Slots[:i], same):
+		return false
 	case len(seen) == 0:
 		return !lost.Removal
 	case lost.HasTTL: // renewals continue while this agent makes one edit after the other

@@ -9,14 +9,15 @@ import (
 )
 
 // rivalsOf reads the versions of a path, the oldest first. Each is its author, where m is this agent, and its content, where - is a
-// removal and ? is not here. Marks follow: ! late, t with a TTL, e expired, p written into the past, r came back, n after the meeting.
+// removal and ? is not here. Marks follow: ! late, t with a TTL, e expired, p written into the past, r came back, n after the meeting,
+// s private.
 func rivalsOf(history string) (*Rivals, map[*Slot]string) {
 	const met = 100
 	words := map[*Slot]string{}
 	has := func(s *Slot, mark string) bool { return strings.Contains(words[s][2:], mark) }
 	r := &Rivals{Late: map[record.Version]int64{}, Gist: func(s *Slot) Gist {
 		content := words[s][1]
-		return Gist{Known: content != '?', Removal: content == '-', Hash: record.ID{content}, HasTTL: has(s, "t"), Expired: has(s, "e")}
+		return Gist{Known: content != '?', Removal: content == '-', Hash: record.ID{content}, Private: has(s, "s"), HasTTL: has(s, "t"), Expired: has(s, "e")}
 	}}
 	for i, word := range strings.Fields(history) {
 		ms := int64(i + 1)
@@ -55,6 +56,11 @@ func TestLosses(t *testing.T) {
 		{"a third host may have seen it", "a1! b2! m3", "b2<m3"},
 		{"a write into the past hides nothing", "a1! b2!p m3", "b2<m3 a1<m3"},
 		{"a chmod", "a0 a0! m1", ""},
+		{"a chmod that closes", "a0 a0s! m1", "a0<m1"},
+		{"it loses to the same content", "a0 a0s! m0", "a0<m0"},
+		{"the winner is closed too", "a0 a0s! m1 m1s", ""},
+		{"the file is removed", "a0 a0s! m-", ""},
+		{"a renewal of what was opened knowingly", "a0s a0s! m1", ""},
 		{"an edit and its chmod", "a0 a1! a1! m2", "a1<m2"},
 		{"a return to an old text", "a0 a1 a0! m2", "a0<m2"},
 		{"renewals", "a0te m1 a0t! m2", ""},

@@ -90,6 +90,20 @@ func (w *writers) switchOff(d time.Duration) {
 	w.bob.start()
 }
 
+func TestChmodThatLeavesAValuePublicIsReported(t *testing.T) {
+	withWriters(t, func(w *writers) {
+		w.do(w.ann, "put /app/closed 0")
+		w.agree(w.ann, w.bob)
+		w.bob.run("peers", "pause")
+		w.do(w.ann, "put /app/file first --mode 0640", "put /app/closed 0 --mode 0640")
+		w.do(w.bob, "put /app/file second", "put /app/closed 1 --mode 0600")
+		reports := w.meet()
+		if !regexp.MustCompile(`^conflict at /app/file: .*\n.*chmod o-r.*$`).MatchString(reports) {
+			w.t.Errorf("the reports are\n%s", reports)
+		}
+	})
+}
+
 func TestConflictsOfEachKind(t *testing.T) {
 	withWriters(t, func(w *writers) {
 		w.do(w.ann, "put /app/key 0", "put /app/back 0", "put /app/gone 0", "put /app/renewed 0 --ttl 1h", "put /app/seen 0")
