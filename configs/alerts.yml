@@ -146,7 +146,6 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is full within a day"
           description: "Writes stop when store.min_free is reached."
-      # The metric leaves out the commands of mirrors and templates that have rollback or a probe.
       - alert: SyncagentCommandsLoop
         expr: rate(syncagent_trigger_runs_total[5m]) > 0.5
         for: 30m

@@ -71,7 +71,7 @@ type Mirrors interface {
 	Status() ([]*apiv1.Mirror, []*apiv1.Trigger)
 	// Conflicts returns notices of the recent conflicts of mirrors in mode both, which name paths, and the number of all so far.
 	Conflicts() (notices []*apiv1.Alarm, total uint64)
-	// TriggerRuns returns how many commands triggers have run since the agent started. It never falls.
+	// TriggerRuns returns how many commands on_change and triggers have run since the agent started. It never falls.
 	TriggerRuns() int64
 	// Stopped returns how far the services and paused mirrors had come when they stopped.
 	Stopped() []*apiv1.StoppedMirror

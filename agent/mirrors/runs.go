@@ -20,7 +20,7 @@ func (s *Set) TriggerRuns() int64 {
 // countRuns adds the new runs in the state of a service to the total. The runs in its first report may be from before the agent's start,
 // and do not count. The caller holds mu.
 func (s *services) countRuns(one *service, first bool) {
-	runs := max(one.runs, sumRuns(one.triggers))
+	runs := max(one.runs, sumRuns(one.triggers)+one.trialRuns)
 	if !first {
 		s.runs += runs - one.runs
 	}
@@ -34,9 +34,16 @@ func (g *group) without(other *group) []*Mirror {
 
 func runsOf(mirrors []*Mirror) (runs int64) {
 	for _, one := range mirrors {
-		runs += sumRuns(triggerStatus(one.triggers))
+		runs += sumRuns(triggerStatus(one.triggers)) + one.trialRuns()
 	}
 	return runs
+}
+
+func (one *Mirror) trialRuns() int64 {
+	if one.triggers == nil {
+		return 0
+	}
+	return one.triggers.TrialRuns()
 }
 
 func sumRuns(triggers []*apiv1.Trigger) (runs int64) {

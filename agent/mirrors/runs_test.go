@@ -1,9 +1,12 @@
 package mirrors
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/sync/trigger"
 )
 
 func TestRunsOfServicesNeverFall(t *testing.T) {
@@ -27,5 +30,19 @@ func TestRunsOfServicesNeverFall(t *testing.T) {
 		if s.runs != step.want {
 			t.Errorf("%s: %d runs", step.name, s.runs)
 		}
+	}
+}
+
+func TestCommandsThatCanBeRolledBackCount(t *testing.T) {
+	one := &Mirror{triggers: trigger.New(trigger.Options{})}
+	succeeds := func(context.Context, trigger.Command, []byte, []string) trigger.Result { return trigger.Result{} }
+	for range 2 {
+		one.triggers.Try(t.Context(), trigger.Command{Args: []string{"reload"}, Timeout: time.Minute}, succeeds, []trigger.Change{{Path: "/a"}})
+	}
+	reported, err := stateOf((&state{status: &apiv1.Mirror{}, trialRuns: one.trialRuns()}).message(), time.Now())
+	var s services
+	s.countRuns(&service{state: reported}, false)
+	if inAgent := runsOf([]*Mirror{one}); err != nil || inAgent != 2 || s.runs != 2 {
+		t.Errorf("%d runs in the agent, %d in a service, %v", inAgent, s.runs, err)
 	}
 }

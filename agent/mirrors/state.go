@@ -36,6 +36,7 @@ type state struct {
 
 	definition                progress.Definition
 	sharedOutput, sharedScope string // see mirror.Status
+	trialRuns                 int64  // see trigger.Runner.TrialRuns
 
 	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	changed      time.Time     // when it last changed a file; zero: not since it started
@@ -114,7 +115,7 @@ func (one *Mirror) state() state {
 		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
 		triesWith: one.waveSettings().Tests, commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
 	}
-	s.definition = one.definer.definition(one.template)
+	s.definition, s.trialRuns = one.definer.definition(one.template), one.trialRuns()
 	s.sharedOutput, s.sharedScope = endOfOutput(status.SharedOutput), status.SharedScope
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""

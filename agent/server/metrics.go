@@ -109,7 +109,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		failing += asFloat(t.GetLastExit() != 0)
 		pending += asFloat(t.GetPending())
 	}
-	metric("trigger_runs_total", "Commands run by triggers since the agent started.", float64(c.s.Mirrors.TriggerRuns()))
+	metric("trigger_runs_total", "Commands run by on_change and triggers since the agent started.", float64(c.s.Mirrors.TriggerRuns()))
 	metric("triggers_failing", "Triggers whose last run failed.", failing)
 	metric("triggers_pending", "Triggers that have not run for a change yet.", pending)
 }

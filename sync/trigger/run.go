@@ -74,6 +74,7 @@ func (r *Runner) Try(ctx context.Context, c Command, run func(context.Context, C
 	}
 	t.add(time.Now(), 0, changes)
 	defer r.join(nil, t)()
+	defer func() { r.trialRuns.Add(int64(t.runs())) }()
 	r.Ignore() // its files are in place
 	if err := r.runOnce(ctx, t, 0, false); err != nil && ctx.Err() != nil {
 		return Result{Exit: -1, Err: err}

@@ -58,6 +58,7 @@ type Runner struct {
 	blocked       atomic.Pointer[Blocked]               // nil: the mirror waits for no command
 	onRun         atomic.Pointer[func() (ended func())] // nil: OnRun was not called
 	trialTimeouts atomic.Int64                          // state.timeouts of all calls of Try
+	trialRuns     atomic.Int64                          // see TrialRuns
 
 	// defaultDebounce reports whether Options set no debounce.
 	defaultDebounce bool

@@ -32,6 +32,9 @@ func (r *Runner) Status() []Status {
 	return out
 }
 
+// TrialRuns returns how many commands Try has run. Status does not list them.
+func (r *Runner) TrialRuns() int64 { return r.trialRuns.Load() }
+
 // Stalled reports whether a command has not ended 30 seconds after its timeout. Not even SIGKILL ends one that waits for a hung disk.
 func (r *Runner) Stalled() bool {
 	round := r.o.Round

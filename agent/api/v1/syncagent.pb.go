@@ -12205,6 +12205,8 @@ type MirrorState struct {
 	// read for that. Only the follower of the services file has one.
 	SharedOutput string `protobuf:"bytes,130,opt,name=shared_output,json=sharedOutput,proto3" json:"shared_output,omitempty"`
 	SharedScope  string `protobuf:"bytes,131,opt,name=shared_scope,json=sharedScope,proto3" json:"shared_scope,omitempty"`
+	// Revision 9: how often it has run an on_change whose failure it would roll back. That command is not among its triggers.
+	TrialRuns int64 `protobuf:"varint,132,opt,name=trial_runs,json=trialRuns,proto3" json:"trial_runs,omitempty"`
 	// Only after the agent has sent host_names: the definition of the mirror, as progress.Definition.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
 	// Likewise: further waves that the change in waiting must keep to.
@@ -12353,6 +12355,13 @@ func (x *MirrorState) GetSharedScope() string {
 		return x.SharedScope
 	}
 	return ""
+}
+
+func (x *MirrorState) GetTrialRuns() int64 {
+	if x != nil {
+		return x.TrialRuns
+	}
+	return 0
 }
 
 func (x *MirrorState) GetDefinition() uint64 {
@@ -15710,7 +15719,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05paths\x18\x03 \x03(\tR\x05paths\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xb1\x05\n" +
+	"\x06prefix\x18\x04 \x01(\tR\x06prefix\"\xd1\x05\n" +
 	"\vMirrorState\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x12\n" +
@@ -15732,7 +15741,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"lacks_lock\x18x \x01(\bR\tlacksLock\x12\x1b\n" +
 	"\tlock_only\x18y \x01(\bR\blockOnly\x12$\n" +
 	"\rshared_output\x18\x82\x01 \x01(\tR\fsharedOutput\x12\"\n" +
-	"\fshared_scope\x18\x83\x01 \x01(\tR\vsharedScope\x12\x1f\n" +
+	"\fshared_scope\x18\x83\x01 \x01(\tR\vsharedScope\x12\x1e\n" +
+	"\n" +
+	"trial_runs\x18\x84\x01 \x01(\x03R\ttrialRuns\x12\x1f\n" +
 	"\n" +
 	"definition\x18\x92\x01 \x01(\x06R\n" +
 	"definition\x12-\n" +
