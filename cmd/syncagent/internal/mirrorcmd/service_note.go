@@ -15,23 +15,25 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/pause"
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
-const reportWait = 3 * time.Second // a service reports at least every second
+const (
+	reportWait  = 3 * time.Second // a service reports at least every second
+	statusEvery = 100 * time.Millisecond
+)
 
-// noteService says how a service is that cmd has just started, and what has become of its first command. Target is its directory or file.
-// If that command fails, so does this one, although the service stays installed and tries again.
-func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, target string) error {
+// noteService says how a service is that cmd has just started, and what has become of its first commands. Target is its directory or file.
+// If one of them fails, so does this one, although the service stays installed and tries again.
+func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spec.Entry, target string) error {
 	ctx, start := cmd.Context(), time.Now()
 	given := cmd.Flags().Changed
-	awaitsCommand := (given("on-change") || given("triggers-dir")) && !given("splay")
-	var commandTime time.Duration
-	if awaitsCommand || given("check") {
-		commandTime = trigger.DefaultTimeout
-	}
+	awaitsCommand := (given("on-change") || given("triggers-dir") || given("probe")) && !given("splay")
+	commandTime, probing := timeOfCommands(settings), false
 	for {
 		r, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 		if err != nil {
@@ -49,8 +51,12 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, target strin
 			}
 		}
 		waits := m.GetWaits() != "" || m.GetLockWait() != ""
-		if m != nil && !waits && !given("probe") { // waves, locks and probes take their time on purpose
+		if m != nil && !waits { // waves and locks depend on other hosts
 			limit += commandTime
+		}
+		if awaitsCommand && !probing && slices.Contains(m.GetNotes(), progress.ProbeRuns) {
+			env.Note("%s runs; waiting for its probe", s.Unit())
+			probing = true
 		}
 		if time.Since(start) > limit && m.GetLockWait() != "" {
 			env.Note("%s runs, and %s", s.Unit(), m.GetLockWait())
@@ -60,10 +66,48 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, target strin
 			env.Note("%s runs; `syncagent status` shows its state", s.Unit())
 			return nil
 		}
-		if !pause.For(ctx, 100*time.Millisecond) {
+		if !pause.For(ctx, statusEvery) {
 			return ctx.Err()
 		}
 	}
+}
+
+// timeOfCommands returns how long the commands of a service may take, by their settings, until its first change has passed or is taken
+// back. With a splay, only the check counts.
+func timeOfCommands(settings spec.Entry) (all time.Duration) {
+	var change spec.ChangeConfig
+	var triggers []trigger.Spec
+	switch entry := settings.(type) {
+	case *spec.Template:
+		change = entry.ChangeConfig
+	case *spec.Mirror:
+		change = entry.ChangeConfig
+		if entry.TriggersDir != "" {
+			triggers, _ = trigger.Load(entry.TriggersDir) // the invalid ones have been named
+		}
+	}
+	timeout := cmp.Or(time.Duration(change.Timeout), trigger.DefaultTimeout)
+	if len(change.Check) > 0 {
+		all += 2 * timeout // before and after the files are in place
+	}
+	if change.Splay > 0 {
+		return all
+	}
+	var loading time.Duration
+	if len(change.OnChange) > 0 {
+		loading = timeout
+	}
+	for _, t := range triggers { // they run side by side
+		loading = max(loading, t.DebounceMin+cmp.Or(t.Timeout, timeout))
+	}
+	loading += time.Duration(change.Debounce.Min)
+	if len(change.Probe) > 0 { // the application may need a timeout to come up, and the last run may hang
+		loading += cmp.Or(time.Duration(change.Hold), mirror.DefaultHold) + 2*timeout
+	}
+	if change.Rollback || len(change.Probe) > 0 {
+		loading *= 2 // after a failure, they run for the old files too
+	}
+	return all + loading
 }
 
 // runningAt returns the mirror of a directory or file; nil if none runs.
