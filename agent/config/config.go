@@ -62,7 +62,7 @@ type Config struct {
 	// them, and remembers their addresses. Two or three are enough.
 	Bootstrap []string `yaml:"bootstrap" reload:"true"`
 
-	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/joining.md#the-shared-file.
+	// The token of the network, in place of the file network.token. `syncagent init --fleet` writes it; see docs/joining.md.
 	NetworkToken string `yaml:"network_token" comment:"true" env:"no"`
 
 	// An invitation that admits this host, as `syncagent acl invite` prints it. It is a secret, so a file that has it needs mode 0600.

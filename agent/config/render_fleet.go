@@ -11,11 +11,11 @@ import (
 
 const fleetHead = `# The configuration of all hosts of one syncagent network. Copy it to /etc/syncagent/syncagent.yaml on each host, and run
 # "syncagent services enable". That lets the admin key run commands as root; "systemctl enable --now syncagent" starts only the agent.
-# /usr/share/doc/syncagent has the page docs/joining.md#the-shared-file, and a syncagent.yaml with all settings.
+# /usr/share/doc/syncagent has the page docs/joining.md, and a syncagent.yaml with all settings.
 `
 
 const fleetTail = `
-# Add other settings below. The agent has no privileges: for files below /etc, or to reload nginx, see "Deliver files" in docs/joining.md#the-shared-file.
+# Add other settings below. The agent has no privileges: for files below /etc, or to reload nginx, see "Deliver files" in docs/joining.md.
 # This gives every host the values below /config/app as files, in a directory that the agent may write:
 # mirrors:
 #   - prefix: /config/app
