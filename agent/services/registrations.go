@@ -51,13 +51,14 @@ func (f *File) checkRegistrations(groups []string) error {
 // RegistrationChange is what happens to one registration.
 type RegistrationChange struct {
 	Change
+	Path string            // as the entry has it
 	Diff []spec.Difference // also of one that is added or removed
 }
 
 // CompareRegistrations returns the changes that lead from one list of registrations to another.
 func CompareRegistrations(before, after []spec.Registration) (changes []RegistrationChange) {
 	add := func(verb string, named, old, next *spec.Registration) {
-		c := RegistrationChange{Change{Verb: verb, Service: kindRegistration + " " + named.Title()}, spec.Diff(old, next)}
+		c := RegistrationChange{Change{Verb: verb, Service: kindRegistration + " " + named.Title()}, named.Path, spec.Diff(old, next)}
 		for _, differs := range c.Diff {
 			if verb == "change" {
 				c.Settings = append(c.Settings, differs.Key)

@@ -103,7 +103,7 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	may := rights{env: env, next: d.policy.Next(env), write: o.write}
 	d.mayDefer = func(prefixes ...string) bool { return may.bringsRead(ctx, prefixes) }
 	d.agentRule = d.policy == nil && !env.IsRemote() && o.write.Key == ""
-	if err := d.compareServices(ctx, env, o.Overwrite); err != nil {
+	if err := d.compareServices(ctx, env, o.ApplyOptions); err != nil {
 		return err
 	}
 	if err := d.compareValues(ctx, writer.SessionOf(env, signer), nil); err != nil {
@@ -242,15 +242,24 @@ func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(p
 			return inDirectory(v.directory, err)
 		}
 	}
+	var refusal error
 	for n, v := range all {
-		err := d.report.values[v.directory].awaited(writers[n].AwaitImport(ctx, imports[n]))
-		if api.CodeOf(err) == api.CodeReplicas && slices.ContainsFunc(v.Paths, judgedAgain) {
+		line := d.report.values[v.directory]
+		if refusal != nil && !line.Written { // after a refusal, the report only lacks the outcome of the other writes
+			continue
+		}
+		err := line.awaited(writers[n].AwaitImport(ctx, imports[n]))
+		switch {
+		case err == nil:
+		case api.CodeOf(err) != api.CodeReplicas:
+			return cmp.Or(refusal, err)
+		case slices.ContainsFunc(v.Paths, judgedAgain):
 			d.env.Note("%s is not in force yet; its services change next, and then the hosts are asked again", v.Prefix)
-		} else if err != nil {
-			return err
+		default:
+			refusal = cmp.Or(refusal, err)
 		}
 	}
-	return nil
+	return refusal
 }
 
 func (d *deploy) copyValues(ctx context.Context, v values, w *writer.Writer, i *importer.Importer) error {

@@ -84,7 +84,7 @@ func (c *comparison) comparePolicy(ctx context.Context, env *cli.Env, o policyed
 	return nil
 }
 
-func (c *comparison) compareServices(ctx context.Context, env *cli.Env, overwrite bool) (err error) {
+func (c *comparison) compareServices(ctx context.Context, env *cli.Env, o policyedit.ApplyOptions) (err error) {
 	if c.Services == "" {
 		return nil
 	}
@@ -93,12 +93,16 @@ func (c *comparison) compareServices(ctx context.Context, env *cli.Env, overwrit
 	if err != nil {
 		return needsRead(err, api.ServicesPrefix)
 	}
-	if !overwrite {
+	if !o.Overwrite {
 		c.note(c.services.Outdated, nil)
 	}
 	if c.policy != nil && len(c.services.Rules) > 0 { // `services apply` would add them, and the next run would find the policy file outdated
 		c.note(nil, api.Errorf(api.CodePrecondition, "%s", cli.Listed(c.Services+" needs rules that "+c.Policy+" lacks", c.services.Rules)).
 			WithHint("add them to %s", c.Policy))
+	}
+	if len(c.services.Stranded) > 0 && !o.Loss.Drop() { // --keep would keep the values for good
+		c.note(nil, api.Errorf(api.CodePrecondition, "%s", cli.Listed(c.Services+" ends registrations whose values hosts cannot delete without these rules", c.services.Stranded)).
+			WithHint("keep them in %s until a later commit, or apply with --drop", c.Policy))
 	}
 	return nil
 }

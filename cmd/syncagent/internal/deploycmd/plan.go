@@ -47,7 +47,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string) error {
 	if c.policyDiffers() {
 		out.policy(c.Policy, c.policy)
 	}
-	if err := c.compareServices(ctx, env, false); err != nil {
+	if err := c.compareServices(ctx, env, policyedit.ApplyOptions{}); err != nil {
 		return err
 	}
 	if c.servicesDiffer() || (c.services != nil && c.services.Refused) {

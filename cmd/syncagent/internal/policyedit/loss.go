@@ -44,6 +44,9 @@ func (o *lossOptions) AddFlags(cmd *cobra.Command) {
 // Yes reports whether the user has confirmed all questions in advance.
 func (o *lossOptions) Yes() bool { return o.yes }
 
+// Drop reports whether --drop was given.
+func (o *lossOptions) Drop() bool { return o.drop }
+
 // guardLoss refuses a text that would lose or expose values, or adds lines that keep them. It warns of all else that
 // goes or returns, and asks the user. A revocation stops only if the user declines, or if it cannot keep the versions as asked.
 func guardLoss(env *cli.Env, o lossOptions) func(context.Context, *change) error {

@@ -41,6 +41,8 @@ func (p *change) resolveNames(ctx context.Context, env *cli.Env, name string, te
 		}
 		found, bound := hosts.find(short)
 		switch {
+		case len(found) == 0 && p.revokedNamesake(short, log()):
+			faults = append(faults, fmt.Errorf("%s is revoked: remove its name, or start from a fresh copy from `syncagent acl show`", short))
 		case len(found) == 0:
 			faults = append(faults, fmt.Errorf("no host is named %s: `syncagent hosts` lists them, and any other key needs an identity line", short))
 		case len(found) > 1:

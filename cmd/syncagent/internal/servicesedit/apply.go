@@ -98,7 +98,7 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 			return nil, err
 		}
 	}
-	changes := c.warn(ctx, env, env, nil)
+	changes := c.warn(ctx, env, Run{})
 	if o.dryRun {
 		for _, rule := range c.rules {
 			env.Note("would add to the policy: %s", rule)
@@ -191,12 +191,15 @@ func (c *comparison) refuseOutdated() error {
 	return refuseOutdated(c.name, c.written, &c.file, c.before, c.running)
 }
 
-// warn prints what the file changes, and its likely mistakes. The prefixes in supplied get their values first. It reports whether
-// anything changes.
-func (c *comparison) warn(ctx context.Context, env *cli.Env, next policyedit.Policies, supplied []string) (changes bool) {
-	changes = showPlan(ctx, env, c, supplied)
+// warn prints what the file changes, and its likely mistakes. It reports whether anything changes.
+func (c *comparison) warn(ctx context.Context, env *cli.Env, run Run) (changes bool) {
+	next, where := run.Policy.Next(env), "the policy, with `syncagent acl edit`"
+	if run.Policy != nil {
+		where = "the policy file"
+	}
+	changes = showPlan(ctx, env, c, run.Supplied)
 	changes = c.showRegistrations(env) || changes
-	hintRules(env, slices.Concat(warnOfRights(env, c.policy, &c.file), warnOfLockRules(ctx, env, next.ShowPolicy, c.policy, &c.file)))
+	hintRules(env, where, slices.Concat(warnOfRights(env, c.policy, &c.file), warnOfLockRules(ctx, env, next.ShowPolicy, c.policy, &c.file)))
 	warnOfStopped(env, askReports(ctx, env), c.running, &c.file)
 	return changes
 }

@@ -23,7 +23,8 @@ type Plan struct {
 	Changes  []Change        // from what the hosts run
 	Reloads  map[string]bool // the hosts on which commands would run, by name; false: they may
 	Paths    []string        // that publishing writes
-	Rules    []string        // that the policy lacks; publishing adds them
+	Rules    []string        // that the policy lacks; without a policy file, publishing adds them
+	Stranded []string        // rules that the new policy removes, although hosts need them to delete the facts that the file ends
 	Outdated error           // the file would undo changes that it has not seen
 
 	run      Run
@@ -84,7 +85,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 	p.Rules, p.Outdated = c.rules, c.refuseOutdated()
 	quiet := env.Aside(env.Stderr)
 	quiet.Quiet = true // Changes says more than the notes
-	c.warn(ctx, quiet, next, run.Supplied)
+	c.warn(ctx, quiet, run)
 	for _, group := range c.groups {
 		p.Paths = append(p.Paths, services.PathOf(group))
 		for _, running := range c.running.of(group) {
@@ -95,7 +96,26 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		}
 		p.addRegistrations(group)
 	}
+	if run.Policy != nil {
+		p.Rules = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Rules, p.rulesForTrial()))))
+	}
+	if newPolicy {
+		p.Stranded = c.strandedFacts()
+	}
 	return p, nil
+}
+
+// rulesForTrial returns the rules without which hosts would refuse the entries that the file adds or changes.
+func (p *Plan) rulesForTrial() (rules []string) {
+	c := p.compared
+	follows := func(h services.Host) bool { return !c.running.apart[h.Key.String()] }
+	for _, l := range lacksOf(c.policy, &c.file) {
+		tried := slices.ContainsFunc(p.Changes, func(e Change) bool { return e.Group == l.group && e.Service == l.service })
+		if tried && slices.ContainsFunc(l.hosts, follows) {
+			rules = append(rules, l.ruleFor(l.group))
+		}
+	}
+	return rules
 }
 
 func (p *Plan) add(group string, e edit) {

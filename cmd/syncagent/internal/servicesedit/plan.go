@@ -64,14 +64,12 @@ func (e edit) title() string {
 // It reports whether anything changes.
 func showPlan(ctx context.Context, env *cli.Env, c *comparison, supplied []string) (changes bool) {
 	file := &c.file
-	hosts, next := services.HostsOf(c.policy), rolesOf(file)
+	next := rolesOf(file)
 	for _, group := range c.groups {
 		p := planner{env: env, group: group, supplied: supplied, next: map[string][]services.Definition{}, said: map[string]bool{}}
-		for _, h := range hosts {
-			if slices.Contains(h.Groups, group) {
-				p.hosts = append(p.hosts, h.Alias)
-				p.next[h.Alias] = next.of(h).services
-			}
+		for _, h := range c.hostsOf(group) {
+			p.hosts = append(p.hosts, h.Alias)
+			p.next[h.Alias] = next.of(h).services
 		}
 		for _, s := range c.running.of(group) {
 			before, _ := s.File() // after an error the hosts run none of them
@@ -82,6 +80,18 @@ func showPlan(ctx context.Context, env *cli.Env, c *comparison, supplied []strin
 		}
 	}
 	return changes
+}
+
+// hostsOf returns the hosts of a group, as the policy of the file has them. If that policy removes or renames the group, they are those
+// that are in it now.
+func (c *comparison) hostsOf(group string) []services.Host {
+	removed := !c.policy.File.HasGroup(group)
+	return slices.DeleteFunc(services.HostsOf(c.policy), func(h services.Host) bool {
+		if removed {
+			return !slices.ContainsFunc(c.running.hosts, func(now services.Host) bool { return now.Key == h.Key && slices.Contains(now.Groups, group) })
+		}
+		return !slices.Contains(h.Groups, group)
+	})
 }
 
 // planner prints the plan of one group.

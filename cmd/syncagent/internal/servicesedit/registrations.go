@@ -51,10 +51,12 @@ func (c *comparison) showRegistrations(env *cli.Env) (changes bool) {
 	for _, group := range c.groups {
 		for _, change := range registrationChanges(c.running, &c.file, group) {
 			changes = true
-			switch change.Verb {
-			case "change":
+			switch {
+			case change.Verb == "change":
 				env.Note("%s: change %s (%s)", group, change.Service, strings.Join(change.Settings, ", "))
-			case "remove":
+			case change.Verb == "remove" && c.continues(group, change.Path):
+				env.Note("%s: remove %s: another entry keeps its path on all its hosts", group, change.Service)
+			case change.Verb == "remove":
 				env.Warn("%s: remove %s, so its hosts delete their values", group, change.Service)
 			default:
 				env.Note("%s: add %s", group, change.Service)
@@ -62,6 +64,25 @@ func (c *comparison) showRegistrations(env *cli.Env) (changes bool) {
 		}
 	}
 	return changes
+}
+
+// continues reports whether the file gives every host of a group a registration with this path, so that no value is deleted.
+func (c *comparison) continues(group, pattern string) bool {
+	hosts := c.hostsOf(group)
+	return len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h services.Host) bool {
+		return !slices.ContainsFunc(c.file.RegistrationsOf(h.Groups...), func(r spec.Registration) bool { return r.Path == pattern })
+	})
+}
+
+// strandedFacts returns the rules that hosts need to delete the facts whose entries the file removes or moves, and that its policy lacks.
+func (c *comparison) strandedFacts() (rules []string) {
+	before, _ := c.running.accepted().File() // after an error the hosts run none of them
+	for _, l := range lacksOf(c.policy, &before) {
+		if l.fact != "" && !c.continues(l.group, l.fact) {
+			rules = append(rules, l.ruleFor(l.group))
+		}
+	}
+	return rules
 }
 
 // addRegistrations is add for all registrations of a group.

@@ -90,7 +90,8 @@ func needsOf(d *services.Definition) []need {
 type lack struct {
 	need
 	group, service string
-	hosts          []string
+	fact           string // the path of the entry, if it is a registration without a TTL
+	hosts          []services.Host
 }
 
 // lacksOf returns the paths that services need, and of which some of their hosts may use nothing.
@@ -105,12 +106,12 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 		subjects[i] = append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
 	}
 	for _, group := range file.Groups() {
-		look := func(service string, n need) {
-			l := lack{need: n, group: group, service: service}
+		look := func(service, fact string, n need) {
+			l := lack{need: n, group: group, service: service, fact: fact}
 			for i, h := range hosts {
 				grants := func(subject string) bool { return n.partlyGranted(bySubject[subject], h.Alias) }
 				if slices.Contains(h.Groups, group) && !slices.ContainsFunc(subjects[i], grants) {
-					l.hosts = append(l.hosts, h.Alias)
+					l.hosts = append(l.hosts, h)
 				}
 			}
 			if len(l.hosts) > 0 {
@@ -119,11 +120,15 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 		}
 		for _, d := range file.Of(group) {
 			for _, n := range needsOf(&d) {
-				look(d.String(), n)
+				look(d.String(), "", n)
 			}
 		}
 		for _, r := range file.RegistrationsOf(group) {
-			look("registration "+r.Title(), need{beforeAddress(r.Path), acl.Write})
+			fact := ""
+			if r.TTL == 0 {
+				fact = r.Path
+			}
+			look("registration "+r.Title(), fact, need{beforeAddress(r.Path), acl.Write})
 		}
 	}
 	return all
@@ -132,7 +137,11 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 // warnOfRights names the services that lack a right, and returns the rules that are missing.
 func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
 	for _, l := range lacksOf(policy, file) {
-		env.Warn("%s: %s needs %s, which the policy does not let %s %s", l.group, l.service, l.path, cli.Some(l.hosts), l.op)
+		var names []string
+		for _, h := range l.hosts {
+			names = append(names, h.Alias)
+		}
+		env.Warn("%s: %s needs %s, which the policy does not let %s %s", l.group, l.service, l.path, cli.Some(names), l.op)
 		rules = append(rules, l.ruleFor(l.group))
 	}
 	return rules
@@ -164,15 +173,15 @@ func (n need) ruleFor(group string) string {
 	return fmt.Sprintf("%s %s %s  # wider than needed: a rule cannot name %s", group, above, n.op, n.path)
 }
 
-// hintRules prints each missing rule once, on a line that can be pasted into the policy as it is.
-func hintRules(env *cli.Env, rules []string) {
+// hintRules prints each missing rule once, on a line that can be pasted into the policy as it is. Where names the policy.
+func hintRules(env *cli.Env, where string, rules []string) {
 	slices.Sort(rules)
 	rules = slices.Compact(rules)
 	switch len(rules) {
 	case 0:
 	case 1:
-		env.Hint("add this rule to the policy, with `syncagent acl edit`:\n%s", rules[0])
+		env.Hint("add this rule to %s:\n%s", where, rules[0])
 	default:
-		env.Hint("add these rules to the policy, with `syncagent acl edit`:\n%s", strings.Join(rules, "\n"))
+		env.Hint("add these rules to %s:\n%s", where, strings.Join(rules, "\n"))
 	}
 }
