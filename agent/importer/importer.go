@@ -141,6 +141,9 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	if err == nil {
 		err = i.compareBatch(ctx)
 	}
+	if err == nil && !i.DryRun {
+		err = i.refusal()
+	}
 	if err == nil && i.Delete {
 		err = i.deleteRest(ctx)
 	}
@@ -174,11 +177,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return i.passOver(v, remark)
 	}
 	path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
-	leftOut, warning := i.keptByMirror(v, path)
-	if warning != "" {
-		i.User.Warn("%s", warning)
-	}
-	if leftOut {
+	if i.leavesOutMirrored(v, path) {
 		i.skipped = append(i.skipped, path)
 		return nil
 	}

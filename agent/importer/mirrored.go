@@ -4,15 +4,37 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"syncagent/agent/api"
+	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 )
 
-// keptByMirror reports whether a file is left out because a running template or mirror of a single value keeps it: it may have secrets
-// of other paths. A file that was written once may have been made for this import. Path is where the import would put it.
-func (i *Importer) keptByMirror(v *convert.Value, path string) (leftOut bool, warning string) {
+// The file of a template, or of the mirror of a single value, may have secrets of other paths. While its writer runs, the file is left
+// out. One that was written once may be a leftover, or may have been made for this import, so the user has to say which.
+
+// leavesOutMirrored reports whether a file is not imported for that reason. Path is where the import would put it.
+func (i *Importer) leavesOutMirrored(v *convert.Value, path string) bool {
+	origin, running := i.originOf(v, path)
+	switch {
+	case origin == "":
+		return false
+	case running:
+		i.User.Warn("left out %q: %s", v.Name, origin)
+	default:
+		i.refused.mirrored.Add(fmt.Sprintf("%s (%s)", v.Name, origin))
+		if len(i.refused.mirroredPaths) < batch.MaxNamed {
+			i.refused.mirroredPaths = append(i.refused.mirroredPaths, path)
+		}
+	}
+	return true
+}
+
+// originOf says which template or mirror has written a file, and whether it still runs. The origin is empty if the file may be imported.
+func (i *Importer) originOf(v *convert.Value, path string) (origin string, running bool) {
 	if i.dir == "" || v.LeftOut != nil {
-		return false, ""
+		return "", false
 	}
 	file := filepath.Join(i.dir, v.Name)
 	value, mirrors := mirroredValue(file)
@@ -23,15 +45,30 @@ func (i *Importer) keptByMirror(v *convert.Value, path string) (leftOut bool, wa
 	}
 	switch {
 	case renders:
-		return true, fmt.Sprintf("left out %q: a running template renders it", v.Name)
+		return "a running template renders it", true
 	case mirrors && value != path:
-		return true, fmt.Sprintf("left out %q: a running mirror keeps %s there", v.Name, value)
+		return "a running mirror keeps " + value + " there", true
+	case i.filter.NamesFile(v.Name):
+		return "", false
 	case rendered:
-		return false, fmt.Sprintf("%q was rendered by a template: all who may read %s get the values in it", v.Name, i.prefix)
+		return "rendered by a template", false
 	case value != "" && value != path:
-		return false, fmt.Sprintf("%q was mirrored from %s: all who may read %s get that value", v.Name, value, i.prefix)
+		return "mirrored from " + value, false
 	}
-	return false, ""
+	return "", false
+}
+
+func (i *Importer) mirroredError() error {
+	hint := "move them out of the directory; to publish one on purpose, copy it into a directory where no template or mirror has written it"
+	if !i.collects { // a rollout has no patterns
+		include := strings.Join(i.includeFlags(i.refused.mirroredPaths), " ")
+		if len(i.Include) == 0 {
+			include = "--include '**' " + include
+		}
+		hint = "leave them out with --exclude; to publish them on purpose, add `" + include + "`"
+	}
+	return api.Errorf("held", "all who may read %s would get the values of other paths in these files: %s", i.prefix, i.refused.mirrored).
+		WithHint("%s", hint)
 }
 
 // behindLink returns the file that --follow-links reads for a symbolic link; empty: it is no link.

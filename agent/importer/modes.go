@@ -146,8 +146,8 @@ func (i *Importer) mayBeRefused(ctx context.Context, path string, v *convert.Val
 	if selected, _ := i.selects(ctx, v); !selected {
 		return false
 	}
-	leftOut, _ := i.keptByMirror(v, path)
-	return !leftOut
+	origin, _ := i.originOf(v, path)
+	return origin == ""
 }
 
 func (i *Importer) judgeAhead(ctx context.Context) error {

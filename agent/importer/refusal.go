@@ -15,7 +15,7 @@ import (
 	"syncagent/internal/shell"
 )
 
-// refusals collects the values whose mode an import cannot choose, so that a million of them cost one message.
+// refusals collects the values that an import may not take, or whose mode it cannot choose, so that a million of them cost one message.
 type refusals struct {
 	unknown string // the first path
 
@@ -24,6 +24,9 @@ type refusals struct {
 
 	exposed  batch.Named // new values that only the top directory protects
 	existing bool        // the input also has paths that exist
+
+	mirrored      batch.Named // files that a template or mirror has left
+	mirroredPaths []string    // where they would go, up to batch.MaxNamed
 }
 
 func (r *refusals) add(path string, v *convert.Value, c modeChange) {
@@ -52,6 +55,8 @@ func (r *refusals) addCause(name string) {
 // refusal returns the error for the refusals so far, or nil.
 func (i *Importer) refusal() error {
 	switch r := &i.refused; {
+	case r.mirrored.Count > 0:
+		return i.mirroredError()
 	case r.exposed.Count > 0:
 		return i.exposedError()
 	case r.closed.Count > 0:

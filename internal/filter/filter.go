@@ -24,6 +24,15 @@ type Filter struct {
 // Names reports whether an include pattern asks for a path that is left out by default (see LeftOut).
 func (f *Filter) Names(rel string) bool { return matchAny(f.named, strings.Split(rel, "/")) }
 
+// NamesFile reports whether an include pattern selects a file by its own name, not by a wildcard or by its directory.
+func (f *Filter) NamesFile(rel string) bool {
+	name := path.Base(rel)
+	spellings := []string{name, Escape(name), escapeFully(name)}
+	return slices.ContainsFunc(f.include, func(p []string) bool {
+		return slices.Contains(spellings, p[len(p)-1]) && covers(p, strings.Split(rel, "/"))
+	})
+}
+
 // ErrForeign is the error of a pattern in a syntax of other programs.
 var ErrForeign = errors.New("pattern of another program")
 
