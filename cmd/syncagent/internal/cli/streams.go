@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 
 	"golang.org/x/term"
 
@@ -95,6 +96,23 @@ func (i *Input) Read(b []byte) (n int, err error) {
 	case r := <-done:
 		return copy(b, r.data), r.err
 	}
+}
+
+// File describes the regular file that the input is redirected from; nil if there is none. The deleted temporary file of a shell's
+// here-document does not count.
+func (i *Input) File() os.FileInfo {
+	file, isFile := i.r.(*os.File)
+	if !isFile {
+		return nil
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 {
+		return nil
+	}
+	return info
 }
 
 // open returns the input for Env.Open. Closing it has no effect.

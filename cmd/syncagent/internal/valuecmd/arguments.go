@@ -58,7 +58,7 @@ func prefixOf(env *cli.Env, args []string) (string, error) {
 }
 
 // valueOf reads a VALUE argument as ReadValue does: "-" is standard input, "@FILE" a file, which stays open until the process ends, and
-// anything else the value itself. Mode is that of the file.
+// anything else the value itself. Mode is that of the file, also if standard input is one.
 func valueOf(env *cli.Env, arg string) (small []byte, large io.Reader, mode fs.FileMode, err error) {
 	name, isFile := strings.CutPrefix(arg, "@")
 	from, what := io.Reader(env.Stdin), "standard input"
@@ -77,6 +77,8 @@ func valueOf(env *cli.Env, arg string) (small []byte, large io.Reader, mode fs.F
 		from, what = f, "the file"
 	} else if arg != "-" {
 		from = strings.NewReader(arg)
+	} else if info := env.Stdin.File(); info != nil {
+		mode = convert.FileMode(info.Mode()).Perm()
 	}
 	small, large, err = batch.ReadValue(from)
 	switch {

@@ -104,6 +104,8 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 		if err := checkPrefix(ctx, env, path, file); err != nil {
 			return err
 		}
+	}
+	if offersMode(r, mode) && (value != "-" || w.IsNew(ctx, path)) { // a redirection does not close a value that is public
 		takeMode(ctx, env, r, mode)
 	}
 	done, err := w.Write(ctx, batch.PutOps(r), large)
@@ -126,12 +128,14 @@ func checkNewPath(path string) error {
 	return nil
 }
 
-// takeMode gives a path without a mode that of the value's file, if that keeps others out: mirrors would let everybody read a key.
-func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.FileMode) {
+// offersMode reports whether a put names no mode, and the file of its value keeps others out: mirrors would let everybody read a key.
+func offersMode(r *apiv1.PutRequest, file fs.FileMode) bool {
 	const others = 0o044
-	if r.Mode != nil || r.GetDefaultMode() || file == 0 || file&others == others {
-		return
-	}
+	return r.Mode == nil && !r.GetDefaultMode() && file != 0 && file&others != others
+}
+
+// takeMode gives a path without a mode that of the value's file.
+func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.FileMode) {
 	h, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: r.GetPath(), Limit: 10})
 	if err == nil && slices.ContainsFunc(h.GetEntries(), func(e *apiv1.Entry) bool { return e.Mode != nil }) {
 		return // the path has one already, which somebody chose
