@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/internal/filemode"
@@ -11,7 +12,19 @@ import (
 
 // RestoredModes finds the values that a restore leaves with another mode than they had. The agent never widens a mode for a restore,
 // because somebody may have made the value private on purpose. The zero value is ready.
-type RestoredModes struct{ restored batch.Repairs }
+type RestoredModes struct {
+	restored batch.Repairs
+	left     int // the values that WarnOfModes has named, except in a dry run
+}
+
+// Err returns the error with which a restore ends if it has left such values.
+func (m *RestoredModes) Err() error {
+	if m.left == 0 {
+		return nil
+	}
+	return api.Errorf("partly", "the content is restored, but not the mode of %s", api.Counted(m.left, "value")).
+		WithHint("run the commands above, unless the present modes are right")
+}
 
 // Add notes an earlier version that is restored.
 func (m *RestoredModes) Add(old *apiv1.Entry) {
@@ -45,6 +58,7 @@ func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredMode
 	}
 	w.env.Warn("a restore never widens a mode, so these values keep their present one: %s", named)
 	if !w.DryRun {
+		m.left = named.Count
 		w.env.Hint("if applications need the earlier modes, this sets them:")
 		left.Print(w.env, w.flags().PutsAgain)
 	}
