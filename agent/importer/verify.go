@@ -28,6 +28,7 @@ type intent struct {
 	cursor string      // of its first look at the store; empty: unknown
 	end    string      // the HLC of its last write, or else of the end of its comparison; empty: unknown
 	doubt  error       // the first reason why Verify may miss a difference
+	late   error       // the first such reason that passes, so that a repetition can be sure
 
 	deadline time.Time // of Verify's wait for values that are on their way
 }
@@ -87,12 +88,26 @@ func (i *Importer) noteEnd(ctx context.Context) {
 }
 
 // doubt notes a reason why Verify cannot be sure. It ignores nil.
-func (i *Importer) doubt(err error) { i.intent.doubt = cmp.Or(i.intent.doubt, err) }
+func (i *Importer) doubt(err error) {
+	i.intent.doubt = cmp.Or(i.intent.doubt, err)
+	if api.CodeOf(err) == api.CodeReplicas {
+		i.intent.late = cmp.Or(i.intent.late, err)
+	}
+}
+
+// doubtAwaited notes the values that a list lacks because they have not arrived. A new host that waits for no other need not know them.
+func (i *Importer) doubtAwaited(gaps *apiv1.Gaps, values bool) {
+	err := api.AwaitedError(i.prefix, gaps, values)
+	i.doubt(err)
+	if !gaps.GetNotSynced() {
+		i.intent.late = cmp.Or(i.intent.late, err)
+	}
+}
 
 func errUnseen(path string) error { return fmt.Errorf("this host does not show %s", path) }
 
-// Verify follows an Await that has succeeded. It fails if the prefix differs from the input because of an earlier write. It warns of
-// later ones, and if it cannot tell.
+// Verify follows an Await that has succeeded. It fails if the prefix differs from the input because of an earlier write, or if a
+// host or value is too late to tell. It warns of later writes, and of paths that it may not compare.
 func (i *Importer) Verify(ctx context.Context) error {
 	if i.Waiter == nil {
 		return nil
@@ -125,6 +140,10 @@ func (i *Importer) Verify(ctx context.Context) error {
 	if earlier.Count > 0 {
 		return api.Errorf(api.CodeReplicas, "%s differs from the input, because the import had not seen an earlier write: %s", i.prefix, earlier).
 			WithHint("repeat the command: this host knows that write now")
+	}
+	if i.intent.late != nil {
+		return api.Errorf(api.CodeReplicas, "stored, but cannot tell whether other writes have changed %s: %v", i.prefix, api.ErrorOf(i.intent.late)).
+			WithHint("repeat the command; `syncagent hosts --connections` shows the connections")
 	}
 	if i.intent.doubt != nil {
 		i.User.Warn("cannot tell whether other writes have changed %s: %v", i.prefix, api.ErrorOf(i.intent.doubt))
@@ -194,7 +213,8 @@ func (i *Importer) findSuspects(ctx context.Context) (suspects, error) {
 		for gaps.GetNotArrived() > 0 && i.awaitArrival(ctx) { // they are new, or checkDelete would have refused the import
 			gaps = i.gaps(ctx, request)
 		}
-		i.doubt(cmp.Or(api.HiddenError(i.prefix, gaps), api.AwaitedError(i.prefix, gaps, false)))
+		i.doubt(api.HiddenError(i.prefix, gaps))
+		i.doubtAwaited(gaps, false)
 	}
 	s := suspects{all: true, changed: map[string]bool{}, extra: map[string]bool{}}
 	noteExtra := func(e *apiv1.Entry) error {
@@ -243,7 +263,7 @@ func (i *Importer) compareStates(ctx context.Context, states map[string]string, 
 	}
 	request := &apiv1.ListRequest{Prefix: i.prefix, Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
 	judge := func(gaps *apiv1.Gaps) error {
-		i.doubt(api.AwaitedError(i.prefix, gaps, true))
+		i.doubtAwaited(gaps, true)
 		return nil
 	}
 	_, err := i.Agent.CheckedEntries(ctx, request, judge, func(e *apiv1.Entry) error {

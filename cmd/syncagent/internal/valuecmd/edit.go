@@ -60,7 +60,9 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		KeepsEnd:   opened != nil,
 		ForScripts: "syncagent put PATH @FILE --if-version V",
 		IfEmptied:  "to store an empty value: syncagent put " + shell.Quote(path) + " ''",
-		Writes:     func(quotedFile string) string { return "syncagent put " + shell.Quote(path) + " - <" + quotedFile },
+		Writes: func(quotedFile string) string { // by a pipe, or a new value would get the private mode of the file
+			return "cat " + quotedFile + " | syncagent put " + shell.Quote(path) + " -"
+		},
 	})
 	if err != nil {
 		return err
@@ -76,10 +78,13 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if !changed && opened != nil {
 		w.Expect(path, opened.GetVersion())
 	}
-	if err := w.Await(ctx); err != nil {
+	if err := w.AwaitHosts(ctx); err != nil {
 		return err
 	}
-	outcome.warnOfRivals(ctx, env, w)
+	if err := outcome.checkRivals(ctx, env, w); err != nil {
+		return err
+	}
+	w.NoteResult()
 	return nil
 }
 

@@ -23,28 +23,29 @@ type edited struct {
 	result   string            // the version that the edit has left, perhaps without its index; empty: none
 }
 
-// warnOfRivals follows a wait that has succeeded. The condition of an edit holds only on its own host, so a write on another one may
+// checkRivals follows a wait that has succeeded. The condition of an edit holds only on its own host, so a write on another one may
 // have replaced it, or been replaced by it.
-func (e edited) warnOfRivals(ctx context.Context, env *cli.Env, w *writer.Writer) {
+func (e edited) checkRivals(ctx context.Context, env *cli.Env, w *writer.Writer) error {
 	if !w.Waits() || e.result == "" {
-		return
+		return nil
 	}
 	behind := w.CatchUpWithAwaited(ctx, e.path)
 	awaited := env.CheckArrived(ctx, e.path, e.path)
 	history, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: e.path})
 	winner, loser := e.rivals(ctx, env, history.GetEntries())
 	doubt := cmp.Or(behind, awaited, err)
+	var failure *api.Error
 	switch {
 	case winner != nil:
-		env.Warn("%s does not have your text: a later write by %s has replaced it", e.path, api.AuthorOf(winner))
+		failure = api.Errorf(api.CodeReplicas, "%s does not have your text: a later write by %s has replaced it", e.path, api.AuthorOf(winner))
 	case loser != nil:
-		env.Warn("your edit of %s has replaced a write by %s that it had not seen", e.path, api.AuthorOf(loser))
+		failure = api.Errorf(api.CodeReplicas, "your edit of %s has replaced a write by %s that it had not seen", e.path, api.AuthorOf(loser))
 	case doubt != nil:
-		env.Warn("cannot tell whether other writes have changed %s: %v", e.path, api.ErrorOf(doubt))
+		failure = api.Errorf(api.CodeReplicas, "stored, but cannot tell whether other writes have changed %s: %v", e.path, api.ErrorOf(doubt))
 	default:
-		return
+		return nil
 	}
-	env.Hint("`syncagent history %s` lists the versions", shell.Quote(e.path))
+	return failure.WithHint("`syncagent history %s` lists the versions; edit the value again if it lacks a change", shell.Quote(e.path))
 }
 
 // rivals returns the newest version if it has another text than the result, or else the one that the result has replaced unseen. The
