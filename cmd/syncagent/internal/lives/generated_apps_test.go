@@ -86,6 +86,20 @@ var layouts = []*layout{
 	},
 }
 
+// The layouts that subjects ask for.
+var (
+	roleLayout     = layoutOf("mirror of the role's files")
+	certsLayout    = layoutOf("mirror of the shared certificate")
+	appsLayout     = layoutOf("mirror of all roles' files")
+	selfLayout     = layoutOf("mirror of {self}")
+	pinLayout      = layoutOf("template with an override of a shared value")
+	defaultsLayout = layoutOf("stored template with an override")
+)
+
+func layoutOf(name string) *layout {
+	return layouts[slices.IndexFunc(layouts, func(l *layout) bool { return l.name == name })]
+}
+
 func firstPresent(s stock, reads []string) []string {
 	return those(reads, func(p string) bool { return s[p] != nil })[:1]
 }
@@ -128,6 +142,9 @@ func drawProgram(l luck, role string, number int, waves string, lock bool) *prog
 	}
 	return p
 }
+
+// use gives the program another layout.
+func (p *program) use(l *layout) { p.layout, p.swap = l, p.swap && !l.isTemplate() }
 
 // features returns the names of what the program has.
 func (p *program) features() []string {

@@ -250,23 +250,26 @@ func (h *history) deployWithoutHost(*app) {
 
 // deployTogether makes two good changes that overlap: a rollout or a write that waits, and another one beside it.
 func (h *history) deployTogether(*app) {
-	l := h.luck
 	aim := h.drawApp(func(a *app) bool { return h.takesTurns(a) && a.node.mayRead(topPrefix) })
-	draw := func(change stock) *deploy {
-		d := &deploy{change: change, way: oneOf(l, "rollout", "rollout", "put"), waits: true}
-		if d.isRollout() && aim.node.mayRead(topPrefix) {
-			d.prefix, d.steps, d.hold = topPrefix, oneOf(l, "1,all", "1,2,all"), 2*time.Second
-			return d
+	h.overlap(aim, oneOf(h.luck, "rollout", "rollout", "put"), oneOf(h.luck, "rollout", "put"), 20)
+}
+
+// overlap starts one deploy during another. In so many percent of the cases, both surely write the same path.
+func (h *history) overlap(aim *app, firstWay, secondWay string, sameShare int) {
+	l := h.luck
+	draw := func(change stock, way string) *deploy {
+		d := &deploy{change: change, way: "put", waits: true}
+		if way == "rollout" && aim.node.mayRead(topPrefix) {
+			d.way, d.prefix, d.steps, d.hold = way, topPrefix, oneOf(l, "1,all", "1,2,all"), 2*time.Second
 		}
-		d.way = "put"
 		return d
 	}
-	first := draw(h.drawRewrite(aim, nil))
+	first := draw(h.drawRewrite(aim, nil), firstWay)
 	other := h.drawApp(func(a *app) bool {
 		return a.node == aim.node && (a != aim || len(aim.node.apps) == 1 || (!aim.lock && l.percent(50)))
 	})
-	second := draw(h.drawRewrite(other, oneOf(l, first.change, first.change, nil)))
-	if p := first.change.paths()[0]; l.percent(30) {
+	second := draw(h.drawRewrite(other, oneOf(l, first.change, first.change, nil)), secondWay)
+	if p := first.change.paths()[0]; l.percent(sameShare) {
 		second.change = stock{p: h.newWord(p)}
 	}
 	for _, w := range slices.Concat(slices.Collect(maps.Values(first.change)), slices.Collect(maps.Values(second.change))) {

@@ -208,7 +208,7 @@ func (m *machinery) isRestarting(a *app, now time.Duration) bool {
 	})
 }
 
-// outsideProbe is the --probe of a rollout. It fails once whenever hosts are added, as an application does that is coming up. It then
+// outsideProbe is the --probe of a rollout. It fails twice whenever hosts are added, as an application does that is coming up. It then
 // passes once, and from then on fails if one of these hosts has a word whose harm only shows from outside.
 type outsideProbe struct {
 	deploy *deploy
@@ -237,7 +237,9 @@ func (p *outsideProbe) run(_ context.Context, _, env []string) ([]byte, error) {
 	switch {
 	case p.count == 1 && (len(p.runs) == 0 || p.runs[len(p.runs)-1].passed()):
 		r.result = tooEarly
-	case p.count != 2 && slices.ContainsFunc(p.apps, suffers):
+	case p.count == 2 && p.runs[len(p.runs)-1].result == tooEarly && r.at < p.runs[len(p.runs)-1].at+warmUp+tick:
+		r.result = tooEarly
+	case p.count != 3 && slices.ContainsFunc(p.apps, suffers):
 		r.result = refused
 	}
 	p.runs = append(p.runs, r)

@@ -143,7 +143,7 @@ func (e *estate) drawRole(l luck, name string, size int, waves string, sharesFil
 			}
 		}
 		if i == 0 && name == "web" && sharesFiles {
-			p.layout = oneOf(l, layouts[1], layouts[2])
+			p.use(oneOf(l, certsLayout, appsLayout))
 		}
 		if shared && p.lock {
 			p.sharesProcess, p.restartTakes = true, min(p.restartTakes, warmUp/2)

@@ -49,6 +49,7 @@ func (h *history) failUnderLock(aim *app) {
 	h.perform(&deploy{change: h.drawRuin(aim, oneOf(l, aim.role, aim.node.name)), way: "batch"})
 	holder := h.awaitFailure()
 	if holder != nil && h.hasLock(holder) {
+		h.requireRepairPasses(holder)
 		h.editLocally(oneOf(l, h.peersOf(holder)...))
 		h.pass(12*time.Second, nil)
 		kind, length := h.drawStop(holder)
@@ -57,7 +58,30 @@ func (h *history) failUnderLock(aim *app) {
 	}
 	h.endAll()
 	h.pass(reaction, nil)
+	if h.takesSteps(aim) && l.percent(50) { // the holder must get it first, whatever its name
+		change := stock{}
+		for _, p := range h.stock.bad() {
+			change[p] = h.newWord(p)
+		}
+		h.perform(&deploy{change: change, way: "rollout", prefix: topPrefix, steps: "1,all", hold: 2 * time.Second, waits: true})
+	}
 	h.repair(false)
+}
+
+// requireRepairPasses requires that a holder that fails lends the lock to its other mirror, whose next write may be the repair.
+func (h *history) requireRepairPasses(holder *app) {
+	for _, mate := range those(holder.lockMates(), func(a *app) bool { return a.waves == "" && !slices.ContainsFunc(h.stock.bad(), a.uses) }) {
+		change := h.drawRewrite(mate, h.overrides())
+		w := change[change.paths()[0]]
+		if holder.uses(w.path) {
+			continue
+		}
+		h.perform(&deploy{change: change, way: "batch"})
+		h.seen.add("judged", "writes for another mirror of a failing holder")
+		if h.awaitRun(func(r appRun) bool { return r.app == mate && r.has(w) }) == nil {
+			h.breach("the lock", "%s fails, and keeps %s from %v", holder, mate, w)
+		}
+	}
 }
 
 // interruptHolder stops or cuts off the first holder during its restart or its probe.

@@ -13,6 +13,8 @@ var (
 	bystanderChapter   = &chapter{"a host outside the steps that refuses", (*history).standsBy, (*history).rollOutPastBystander}
 	resumeChapter      = &chapter{"an interrupted rollout", (*history).takesSteps, (*history).interruptRollout}
 	silentStepChapter  = &chapter{"a host that falls silent in its step", (*history).takesSteps, (*history).silenceStep}
+	overwriteChapter   = &chapter{"a write during a rollout", (*history).takesSteps, func(h *history, a *app) { h.overlap(a, "rollout", "put", 75) }}
+	rivalChapter       = &chapter{"two rollouts", (*history).takesSteps, func(h *history, a *app) { h.overlap(a, "rollout", "rollout", 30) }}
 	leftOutChapter     = &chapter{"a rollout without a host", (*history).takesSteps, (*history).rollOutWithoutHost}
 )
 

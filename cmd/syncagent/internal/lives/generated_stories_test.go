@@ -42,7 +42,7 @@ func withStory(t *testing.T, roles []role, optional string, tell func(*history))
 func programOf(layoutName, waves, features string) *program {
 	has := func(name string) bool { return slices.Contains(strings.Fields(features), name) }
 	return &program{
-		layout: layouts[slices.IndexFunc(layouts, func(l *layout) bool { return l.name == layoutName })], waves: waves, hold: 3 * time.Second,
+		layout: layoutOf(layoutName), waves: waves, hold: 3 * time.Second,
 		onChange: true, check: has("check"), probe: has("probe"), rollback: has("rollback"), lock: has("lock"), service: has("service"),
 	}
 }

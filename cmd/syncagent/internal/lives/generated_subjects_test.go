@@ -19,15 +19,18 @@ type subject struct {
 var subjects = []*subject{
 	{
 		name: "waves", sizes: [][]int{{3}, {2, 2}, {4}, {3}, {3, 2}, {4}, {2, 2}, {3, 1}, {5}}, shape: shapeForWaves,
-		first: laterHostChapter, hand: 2,
-		deck: []*chapter{stoppedChapter, silentCanaryChapter, slowChapter, ruinChapter, stoppedChapter, mixedChapter, deadCanaryChapter, stoppedChapter, absenceChapter},
+		first: laterHostChapter, hand: 3,
+		deck: []*chapter{
+			stoppedChapter, overrideChapter, silentCanaryChapter, ruinChapter, slowChapter, stoppedChapter, overrideChapter, mixedChapter,
+			deadCanaryChapter, ruinChapter, stoppedChapter, slowChapter, absenceChapter,
+		},
 	},
 	{
 		name: "rollouts", sizes: [][]int{{3}, {2, 2}, {2, 1}, {1, 2, 1}, {4}, {1, 1, 1}, {2, 2}, {3, 1}, {1, 2}, {2, 2, 1}}, shape: shapeForRollouts,
 		first: goodRolloutChapter, hand: 4,
 		deck: []*chapter{
-			badRolloutChapter, bystanderChapter, twoAdminsChapter, resumeChapter, silentStepChapter,
-			badRolloutChapter, twoAdminsChapter, leftOutChapter, mixedChapter,
+			badRolloutChapter, bystanderChapter, overwriteChapter, resumeChapter, silentStepChapter,
+			badRolloutChapter, rivalChapter, leftOutChapter, bystanderChapter, twoAdminsChapter, mixedChapter,
 		},
 	},
 	{
@@ -81,8 +84,9 @@ func shapeForWaves(l luck, r *role, i int) {
 		p.waves, p.onChange = r.waves, true
 		p.lock, p.sharesProcess = p.lock && locks, p.sharesProcess && locks
 	}
-	if p := r.programs[0]; r.size > 2 && l.percent(40) { // without overrides, so that all hosts count
-		p.layout, p.swap = oneOf(l, layouts[0], layouts[2], layouts[4], layouts[4]), false
+	if r.size > 2 && l.percent(60) {
+		r.programs[0].use(oneOf(l, roleLayout, appsLayout, selfLayout, defaultsLayout, defaultsLayout))
+		r.special = nil // so that all hosts count
 	}
 	if i == 0 && r.size < 5 && l.percent(50) {
 		r.size, r.grows = r.size+1, true
@@ -96,6 +100,10 @@ func shapeForRollouts(l luck, r *role, i int) {
 		r.reads = ""
 	}
 	r.programs[0].onChange = true
+	if i == 0 && r.size > 2 && l.percent(35) { // the first host of all rollouts has an override
+		r.programs[0].use(oneOf(l, pinLayout, defaultsLayout))
+		r.special = []int{0}
+	}
 	locks := l.percent(30)
 	for _, p := range r.programs {
 		p.lock, p.sharesProcess = p.lock && locks, p.sharesProcess && locks
@@ -114,7 +122,7 @@ func shapeForLocks(l luck, r *role, i int) {
 	}
 	if l.percent(60) { // mirrors, each with files of its own
 		for i, p := range r.programs {
-			p.layout = layouts[i]
+			p.use([]*layout{roleLayout, certsLayout}[i])
 		}
 	}
 	waves, shared := oneOf(l, "", "", "", "1,all", r.waves), len(r.programs) > 1 && l.percent(40)

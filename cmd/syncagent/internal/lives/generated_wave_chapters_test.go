@@ -9,12 +9,15 @@ import (
 var (
 	laterHostChapter    = &chapter{"a good write, and one that only a later host refuses", (*history).hasWaves, (*history).refuseLate}
 	stoppedChapter      = &chapter{"a change that must stay stopped", (*history).hasWaves, (*history).stayStopped}
+	overrideChapter     = &chapter{"a canary with an override", (*history).hasDefaults, (*history).overrideOnCanary}
 	silentCanaryChapter = &chapter{"a canary that falls silent", (*history).hasWaves, (*history).silenceCanary}
 	ruinChapter         = &chapter{"a change that no rollback undoes", (*history).rollsBackInWaves, (*history).ruinCanaries}
 	deadCanaryChapter   = &chapter{"a canary that was dead before", (*history).rollsBackInWaves, (*history).deployPastDeadCanary}
 )
 
 func (h *history) hasWaves(a *app) bool { return h.takesTurns(a) && a.waves != "" }
+
+func (h *history) hasDefaults(a *app) bool { return h.hasWaves(a) && a.layout == defaultsLayout }
 
 func (h *history) rollsBackInWaves(a *app) bool {
 	return h.hasWaves(a) && (a.rollback || a.probe) && !slices.ContainsFunc(a.node.apps, func(a *app) bool { return a.lock })
@@ -87,6 +90,15 @@ func (h *history) stayStopped(aim *app) {
 	h.pass(10*time.Second, nil)
 	h.endAll()
 	h.repair(false)
+}
+
+// overrideOnCanary gives the first host of the waves an override, and then changes the default, which that host does not run.
+func (h *history) overrideOnCanary(aim *app) {
+	own, shared := h.orderOf(aim)[0].expand(selfPrefix+"/"+overrideName), aim.expand(aim.stored)
+	h.perform(&deploy{change: stock{own: h.newWord(own)}, way: "put"})
+	h.requireProgress()
+	h.open(h.driver, "a new default")
+	h.perform(&deploy{change: stock{shared: h.newWord(shared)}, way: "put"})
 }
 
 // silenceCanary switches off or cuts off the first host while it tries a write. The change may have done that, so the others must wait.
