@@ -64,7 +64,7 @@ func (a *lockedApp) noteProbe(r appRun) {
 		a.upAt = r.at
 	}
 	inHold := a.wellAt < forever && r.at <= a.wellAt+a.hold+jitter // files that it has loaded before may be on trial again
-	a.onTrial = a.onTrial || (r.failed() && (a.down || inHold))
+	a.onTrial = a.onTrial || (r.failed() && a.down) || (!r.passed() && inHold)
 	if !r.passed() {
 		a.wellAt = forever
 		return
@@ -146,7 +146,7 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 			h.seen.add("judged", "restarts during a probe, for the same write")
 		case isFailing:
 			h.excuse(repairDuringProbe)
-		case h.replacesPartOf(other.app, other.fresh, fresh, r.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
+		case h.replacesPartOf(other.app, other.fresh, fresh, other.restart.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
 			h.excuse(repairOfSameWrite)
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
@@ -156,12 +156,13 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 	}
 }
 
-// replacesPartOf reports whether an application gets some words in place of its part of the write of other words, which it had not run
-// well by a time.
+// replacesPartOf reports whether an application gets some words in place of its part of the write of other words, which it did not run
+// well before a time.
 func (h *history) replacesPartOf(a *app, words, others []*word, until time.Duration) bool {
+	last := lastRun(those(h.book.all(), func(r appRun) bool { return r.at < until }), a, restartCommand)
 	return slices.ContainsFunc(words, func(w *word) bool {
 		for old := w.deploy.before[w.path]; old != nil && old.deploy != nil; old = old.deploy.before[w.path] {
-			if h.ranWith(a, old, succeeded, until) && !a.notices(old) {
+			if last.passed() && last.has(old) && !a.notices(old) {
 				return false
 			}
 			if slices.ContainsFunc(others, func(o *word) bool { return o.deploy == old.deploy }) {

@@ -72,8 +72,9 @@ type word struct {
 	judged   bool          // by the law of spread
 }
 
+// String has the victim in capitals. With the name of a host, a stored template would give that host another definition than its peers.
 func (w *word) String() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s%03d_%s_%s", wordMark, w.number, w.flaw, w.victim), "_")
+	return strings.TrimSuffix(fmt.Sprintf("%s%03d_%s_%s", wordMark, w.number, w.flaw, strings.ToUpper(w.victim)), "_")
 }
 
 func (w *word) harms(a *app) bool {
