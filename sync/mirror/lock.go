@@ -247,6 +247,9 @@ func (rb *rollback) giveWay(trial []journal.Undo) error {
 	if rb.arrivals.box == nil {
 		back = rb.goesBack(trial)
 	}
+	if len(rb.o.Trial) == 0 { // the triggers still run for these files, once the host has the lock
+		rb.lock.oweProbe(undoPaths(trial))
+	}
 	rb.loader.filesChanged()
 	rb.todo.outdate(1)
 	if err := rb.j.Append(back); err != nil {

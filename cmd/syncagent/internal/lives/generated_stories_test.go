@@ -260,3 +260,22 @@ func TestG14_HostsWithTheirNameInThePrefixOfATemplateShareAStep(t *testing.T) {
 		}
 	})
 }
+
+// The step waits for the lock with its files in place, and goes back. The command that still follows must not end without its probe.
+func TestG17_CommandAfterAStepThatNeverGotTheLockIsProbed(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("mirror of the shared certificate", "", "probe lock"),
+	}}}, "", func(h *history) {
+		h.afflict(hostOff, forever, h.nodes[2])
+		h.pass(2*time.Second, nil)
+		h.rests = false // so the step times out soon
+		h.rollOut("certs/key", certsPrefix, "all")
+		h.pass(10*time.Second, nil)
+		h.endAll()
+		h.pass(hearing, nil)
+		runs, a := h.book.since(h.opened), h.nodes[1].apps[0]
+		if restart := lastRun(runs, a, restartCommand); lastRun(runs, a, probeCommand).at < restart.at {
+			h.breach("the lock", "no probe has followed %v", restart)
+		}
+	})
+}
