@@ -163,7 +163,7 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 		return refused, false
 	case now < p.upAt+warmUp:
 		return tooEarly, false
-	case m.isRestarting(a, now) && now < p.upAt+a.hold:
+	case m.isRestarting(a, now) && now < p.upAt+a.hold-a.restartTakes-warmUp: // a later probe can still pass in time
 		return tooEarly, false
 	case m.isRestarting(a, now):
 		return refused, true
