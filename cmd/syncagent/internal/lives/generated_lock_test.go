@@ -160,7 +160,10 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 // well before a time.
 func (h *history) replacesPartOf(a *app, words, others []*word, until time.Duration) bool {
 	last := lastRun(those(h.book.all(), func(r appRun) bool { return r.at < until }), a, restartCommand)
-	return slices.ContainsFunc(words, func(w *word) bool {
+	hasBadPart := func(o *word) bool { // its repair may be a removal, which no word shows
+		return slices.ContainsFunc(o.deploy.change.bad(), func(p string) bool { return a.uses(p) && a.notices(o.deploy.change[p]) })
+	}
+	return slices.ContainsFunc(others, hasBadPart) || slices.ContainsFunc(words, func(w *word) bool {
 		for old := w.deploy.before[w.path]; old != nil && old.deploy != nil; old = old.deploy.before[w.path] {
 			if last.passed() && last.has(old) && !a.notices(old) {
 				return false

@@ -135,7 +135,7 @@ func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
 			h.excuse(ownCheck)
 		case t.began+jitter < opens && t.began+jitter >= t.roomAt(d, before, n-absent):
 			h.excuse(shareOfPresent)
-		case t.began+jitter < opens && h.followsUnclearFailure(before, t):
+		case t.began+jitter < opens && h.followsUnclearFailure(d, before, t):
 			h.excuse(canaryUnclear)
 		case t.began+jitter < opens && h.mayBeReplaced(d, before, t):
 			h.seen.add("no law applies", "the size of a wave after a host has been lost or has returned")
@@ -163,9 +163,8 @@ func (t turn) roomAt(d *deploy, before []turn, n int) time.Duration {
 }
 
 // followsUnclearFailure reports whether a turn takes the place of the only one before it, which has long failed with its old files too.
-func (h *history) followsUnclearFailure(before []turn, t turn) bool {
-	first := before[0]
-	return len(before) == 1 && first.began+unclearFor <= t.began+jitter && h.failedWithoutChange(first, t.began)
+func (h *history) followsUnclearFailure(d *deploy, before []turn, t turn) bool {
+	return len(before) == 1 && d.began+unclearFor <= t.began+jitter && h.failedWithoutChange(before[0], t.began)
 }
 
 // failedWithoutChange reports whether a restart or probe has failed with other files than those of a turn, from then until a time.
@@ -255,7 +254,7 @@ func (h *history) mayBeReplaced(d *deploy, before []turn, t turn) bool {
 func (h *history) hasWavesToItself(d *deploy, a *app) bool {
 	isInTheWay := func(other *app) bool {
 		if other.program == a.program {
-			return !other.isChangedBy(d)
+			return !other.isChangedBy(d) || len(those(d.change.paths(), other.uses)) != len(those(d.change.paths(), a.uses))
 		}
 		return slices.ContainsFunc(d.change.paths(), other.uses) && (other.role == a.role || h.isHarmful(d.after()))
 	}
