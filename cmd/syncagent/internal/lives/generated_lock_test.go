@@ -135,6 +135,8 @@ func (h *history) judgeAbsence(a *lockedApp, r appRun, fresh []*word, own, rival
 // the host is failing.
 func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 	isFailing := slices.ContainsFunc(own, func(a *lockedApp) bool { return a.onTrial })
+	last := own[slices.IndexFunc(own, func(a *lockedApp) bool { return a.app == r.app })].restart
+	changed := those(h.words, func(w *word) bool { return w.deploy != nil && r.has(w) && !last.has(w) }) // also those that it tries again
 	for _, other := range those(own, func(a *lockedApp) bool { return a.app != r.app && a.probe && a.down && a.restart.ended <= r.at }) {
 		isOfSameWrite := func(w *word) bool { // its probe tests that write, or had got to know of it
 			return slices.ContainsFunc(other.fresh, func(o *word) bool { return o.deploy == w.deploy }) || w.deploy.removes(other.app)
@@ -146,7 +148,7 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 			h.seen.add("judged", "restarts during a probe, for the same write")
 		case isFailing:
 			h.excuse(repairDuringProbe)
-		case h.replacesPartOf(other.app, other.fresh, fresh, other.restart.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
+		case h.replacesPartOf(other.app, other.fresh, slices.Concat(fresh, changed), other.restart.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
 			h.excuse(repairOfSameWrite)
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
