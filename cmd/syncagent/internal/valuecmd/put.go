@@ -105,8 +105,9 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 			return err
 		}
 	}
-	if offersMode(r, mode) && (value != "-" || w.IsNew(ctx, path)) { // a redirection does not close a value that is public
-		takeMode(ctx, env, r, mode)
+	redirected := value == "-"
+	if offersMode(r, mode) && (!redirected || w.IsNew(ctx, path)) { // a redirection does not close a value that is public
+		takeMode(ctx, env, r, mode, redirected)
 	}
 	done, err := w.Write(ctx, batch.PutOps(r), large)
 	if err != nil {
@@ -134,11 +135,15 @@ func offersMode(r *apiv1.PutRequest, file fs.FileMode) bool {
 	return r.Mode == nil && !r.GetDefaultMode() && file != 0 && file&others != others
 }
 
-// takeMode gives a path without a mode that of the value's file.
-func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.FileMode) {
+// takeMode gives a path without a mode that of the value's file. A redirection leaves a public value with a TTL as it was: one late
+// renewal from a temporary file would close it for good.
+func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.FileMode, redirected bool) {
 	h, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: r.GetPath(), Limit: 10})
 	if err == nil && slices.ContainsFunc(h.GetEntries(), func(e *apiv1.Entry) bool { return e.Mode != nil }) {
 		return // the path has one already, which somebody chose
+	}
+	if redirected && r.GetTtl() != nil && slices.ContainsFunc(h.GetEntries(), func(e *apiv1.Entry) bool { return e.GetExpires() != nil }) {
+		return
 	}
 	r.Mode = new(uint32(file))
 	env.Note("the path gets the mode %04o of the file, and keeps it in later puts; --mode sets another, and --mode default removes it", file)
