@@ -81,7 +81,7 @@ var (
 	lockConfirmed = stated("mirror confirm skips the lock and the check",
 		"On this host, the next run skips its restart lock")
 	repairDuringProbe = stated("a repair of a failing holder started during the probe of another mirror",
-		"A command may start during the probe of another mirror for the same write, to repair a holder that fails")
+		"The repair of a failing mirror may start while the probe of another mirror runs")
 	repairOfSameWrite = stated("the repair of one part of a write shared the lock with the other part",
 		"A repair counts as part of the write that it replaces")
 	shareOfPresent = stated("a percentage in waves left out a host that was off when the change began",
@@ -98,7 +98,7 @@ func TestLimitsOfGeneratedDeploysAreInTheManual(t *testing.T) {
 	pages, err := filepath.Glob("../../../../docs/*.md")
 	must(t, err)
 	var words []string
-	for _, page := range append(pages, "../../../../ARCHITECTURE.md") {
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		words = append(words, strings.Fields(string(text))...)
