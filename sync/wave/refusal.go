@@ -107,6 +107,11 @@ func (t *Turn) prefers(now time.Time, h *host) bool {
 	return h.refusal.Earlier && !h.away && !h.notParticipating && h.answer.Kind == Waits && now.Sub(h.blamed) < patience
 }
 
+// wasToGoFirst reports whether a host was preferred at its last answer. It may have taken the change at any moment after that.
+func (h *host) wasToGoFirst() bool {
+	return h.refusal.Earlier && !h.at.IsZero() && h.answer.Kind == Waits && h.at.Sub(h.blamed) < before
+}
+
 // unable returns for how long a host has been known to be off, or not to try the change.
 func (h *host) unable(now time.Time) time.Duration {
 	switch {

@@ -143,9 +143,12 @@ func TestOnlyARepairPassesAHostThatHasJustGoneOff(t *testing.T) {
 // A host that has refused the last change goes first with the next one, even if it comes later in the order.
 func TestG14_HostThatWentFirstOutOfOrderIsWaitedForWhenItVanishes(t *testing.T) {
 	t.Parallel()
-	for _, last := range []Answer{{Kind: Tries}, {Kind: Healthy, For: time.Second}} {
+	for _, last := range []Answer{{Kind: Waits, Queued: true}, {Kind: Tries}, {Kind: Healthy, For: time.Second}} {
 		turn, now, canary := NewTurn(Steps{"1", "all"}, time.Minute, ID{1}), time.Unix(1e9, 0), ID{2}
 		turn.Members([]ID{canary})
+		if last.Kind == Waits { // it takes the change and vanishes between two questions
+			turn.Recall(Blocker{Host: canary, Earlier: true})
+		}
 		look := func(after time.Duration, a Answer, connected ...ID) Verdict {
 			return turn.Look(now.Add(after), "change", connected, func([]ID) map[ID]Answer { return map[ID]Answer{canary: a} })
 		}

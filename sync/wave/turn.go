@@ -274,7 +274,7 @@ func (h *host) held() time.Duration {
 // stateOf returns a host as the rule sees it; false if it takes no part.
 func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts, urgent: t.expiring}
-	s.began = h.answer.Kind == Tries || (h.answer.Kind == Healthy && h.held() < t.hold)
+	s.began = h.answer.Kind == Tries || (h.answer.Kind == Healthy && h.held() < t.hold) || h.wasToGoFirst()
 	switch {
 	case t.isVouched(h):
 		return state{id: h.id, kind: Healthy, since: t.hold, hosts: t.passes[h.id].Hosts}, true
