@@ -165,7 +165,7 @@ func (l *lookout) probe(ctx context.Context) {
 	hold := min(l.o.Hold, DefaultHold) // a longer one is meant for waves
 	between := min(hold/4, time.Second)
 	loads := func(t trigger.Status) bool { return t.Pending && (t.LastError == "" || l.o.MayRun != nil) }
-	for ctx.Err() == nil && slices.ContainsFunc(l.o.Triggers.Status(), loads) {
+	for ctx.Err() == nil && (l.o.Triggers.MayRecover() || slices.ContainsFunc(l.o.Triggers.Status(), loads)) {
 		pause.For(ctx, between)
 	}
 	for began := time.Now(); ctx.Err() == nil; pause.For(ctx, between) {

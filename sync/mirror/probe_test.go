@@ -151,3 +151,17 @@ func TestServiceThatFailsNowAndThenBlamesNoChange(t *testing.T) {
 	m := s.run()
 	eventually(t, "another try", func() bool { return strings.Contains(m.Status().LastError, "it is tried again") })
 }
+
+// The reload comes after the hold. Its failure with the change must not count for the old files.
+func TestProbeWaitsForTheRunAfterAFailedOne(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.reloadByTrigger("! grep typo '" + s.path("a") + "' && " + s.reload)
+	m := s.run()
+	eventually(t, "the site is up", func() bool { return m.Status().State == StateOK && s.serves("200") })
+	s.src.write(put("/p/a", "typo"))
+	eventually(t, "refused", func() bool { return m.Status().State == StateIncomplete })
+	if why := m.Status().LastError; !strings.HasSuffix(why, "exit status 1") {
+		t.Errorf("the change is not blamed: %s", why)
+	}
+}

@@ -8,32 +8,26 @@ import (
 	"time"
 )
 
-// TestFailedIsOfTheChangesThatARunSaw holds that a failure counts for what the run was for and for what came before it,
-// not for a later change or another path, until a run succeeds.
+// TestFailedIsOfTheChangesThatARunSaw holds that a failure counts for what the run was for, not for another path or a later change,
+// whatever write that has.
 func TestFailedIsOfTheChangesThatARunSaw(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, Options{}, Spec{Path: "/p", Command: "test -e OUT"})
-	b.r.Notify(1, []Change{{"/p/a", "5"}})
-	failed := func(path, write string, want bool) {
-		t.Helper()
-		if got := b.r.Failed(Change{path, write}); (got != "") != want || want && !strings.Contains(got, "exit status 1") {
-			t.Errorf("%s at %s: %q", path, write, got)
+	for i, write := range []string{"5", "6", "4", "4", ""} {
+		failed := func(path string, want bool) {
+			t.Helper()
+			if got := b.r.Failed(path); (got != "") != want || want && !strings.Contains(got, "exit status 1") {
+				t.Errorf("%s at %q: %q", path, write, got)
+			}
 		}
+		b.r.Notify(uint64(i+1), []Change{{"/p/a", write}})
+		failed("/p/a", false) // no run has seen it
+		if b.r.RunPending(context.Background(), nil) == nil {
+			t.Fatal("it succeeded")
+		}
+		failed("/p/a", true)
+		failed("/p/b", false)
 	}
-	failed("/p/a", "5", false)
-	if b.r.RunPending(context.Background(), nil) == nil {
-		t.Fatal("it succeeded")
-	}
-	failed("/p/a", "5", true)
-	failed("/p/a", "4", true)
-	failed("/p/a", "6", false)
-	failed("/p/b", "5", false)
-	b.r.Notify(2, []Change{{"/p/a", "6"}})
-	failed("/p/a", "6", false) // no run has seen it
-	if b.r.RunPending(context.Background(), nil) == nil {
-		t.Fatal("it succeeded")
-	}
-	failed("/p/a", "6", true)
 }
 
 // A new change may be the repair, so it does not wait for the retry delay: neither after a failed run nor during one.

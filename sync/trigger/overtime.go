@@ -46,15 +46,6 @@ func (r *Runner) Block(b Blocked) (end func()) {
 	return func() { r.blocked.Store(nil) }
 }
 
-// RecoversFromTimeout reports whether a trigger whose last run timed out has yet to finish one for changes that came later.
-func (r *Runner) RecoversFromTimeout() bool {
-	return slices.ContainsFunc(r.triggers, func(t *state) bool {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		return errors.Is(t.result.Err, ErrTimedOut) && (t.added || t.runsAdded)
-	})
-}
-
 // runInTime runs the command of t for all triggers that share the run, with the longest time that one of them has.
 func (r *Runner) runInTime(ctx context.Context, t *state, all []*state, stdin []byte, env ...string) Result {
 	if begins := r.onRun.Load(); begins != nil {

@@ -43,14 +43,15 @@ func (r *Runner) Stalled() bool {
 	return slices.ContainsFunc(round.triggers, func(t *state) bool { return t.mirror == r.mirror && t.work.Stalled() })
 }
 
-// Failed returns why the last run of a trigger failed that saw this change of a path, or a later one; empty: none failed.
-func (r *Runner) Failed(c Change) string {
+// Failed returns why the last run of a trigger for a path has failed, unless changes have come since; empty otherwise. Their writes do
+// not tell which came later: a rollback brings an older one, and a removal or the text of a template may have none.
+func (r *Runner) Failed(path string) string {
 	for _, t := range r.triggers {
 		t.mu.Lock()
-		write, seen := t.failed[c.Path]
-		why := t.status.LastError
+		_, seen := t.failed[path]
+		why, mayRecover := t.status.LastError, t.mayRecover()
 		t.mu.Unlock()
-		if seen && write >= c.Write {
+		if seen && !mayRecover {
 			return fmt.Sprintf("trigger %q: %s", t.spec.Name, why)
 		}
 	}
@@ -62,9 +63,12 @@ func (r *Runner) MayRecover() bool {
 	return slices.ContainsFunc(r.triggers, func(t *state) bool {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		return t.status.LastExit != 0 && (t.added || t.runsAdded)
+		return t.mayRecover()
 	})
 }
+
+// mayRecover needs t.mu.
+func (t *state) mayRecover() bool { return t.status.LastError != "" && (t.added || t.runsAdded) }
 
 // GaveUp returns why the last run of a trigger failed, if that was its last attempt; empty otherwise.
 func (r *Runner) GaveUp(name string) (why string) {

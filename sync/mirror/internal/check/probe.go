@@ -110,13 +110,12 @@ func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths l
 		if name == trigger.Unread || !triggers.Has(name) {
 			continue
 		}
-		for path, mark := range marks {
+		for path := range marks {
 			if !paths[path] {
 				continue
 			}
 			done = false
-			why := triggers.Failed(trigger.Change{Path: record.Join(prefix, path), Write: mark.Write})
-			if why != "" && !triggers.RecoversFromTimeout() { // the run for a rollback has more time, and may succeed
+			if why := triggers.Failed(record.Join(prefix, path)); why != "" {
 				return false, fmt.Errorf("it cannot test the change: %s", why)
 			}
 		}
