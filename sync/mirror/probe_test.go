@@ -165,3 +165,25 @@ func TestProbeWaitsForTheRunAfterAFailedOne(t *testing.T) {
 		t.Errorf("the change is not blamed: %s", why)
 	}
 }
+
+// The service may wait for its first files, so a probe would fail and take them away.
+func TestInterruptedFirstFilesAreNotProbed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.opt.Trial, s.opt.Probe = shell(s.reload+" && sleep 3600"), []string{"false"}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- s.mirror().Run(ctx) }()
+	eventually(t, "the first command", func() bool { return s.serves("200") })
+	cancel()
+	<-ended
+
+	runs := s.served + ".runs"
+	s.opt.Trial = shell("echo run >>'" + runs + "'")
+	m := s.run()
+	eventually(t, "the files", func() bool { return m.Status().State == StateOK })
+	if got, _ := os.ReadFile(runs); string(got) != "run\n" {
+		t.Errorf("the files were taken back in between: %q", got)
+	}
+	s.expectShown("a=200")
+}

@@ -220,7 +220,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 // while new ones wait.
 func (rb *rollback) probes(trial []journal.Undo) bool {
 	replaces := slices.ContainsFunc(trial, func(t journal.Undo) bool { return t.Saved })
-	fillsEmpty := rb.stepper.Fills() && !rb.once && !replaces
+	fillsEmpty := (rb.stepper.Fills() || rb.stepper.ResumesFill()) && !rb.once && !replaces
 	return len(rb.o.Probe) > 0 && !fillsEmpty && !rb.stepper.DropsWhileDown()
 }
 

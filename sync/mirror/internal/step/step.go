@@ -136,8 +136,13 @@ type Stepper struct {
 // New returns a Stepper whose first pass is a retry. A step that was on trial when the last session ended is still under way.
 func New(o Options) *Stepper {
 	s := &Stepper{o: o, retry: true, began: time.Now(), refusedNow: map[string]bool{}}
-	if now := o.Journal.Summary(); len(now.Undo) > 0 && now.Attempt.Last {
+	now := o.Journal.Summary()
+	switch {
+	case len(now.Undo) == 0:
+	case now.Attempt.Last:
 		s.step = step{whole: true, change: now.Attempt.Change}
+	case now.Fill != journal.Filled && !now.Refuses(): // after a refusal, the fill may have been held like a change
+		s.step = step{resumesFill: true}
 	}
 	return s
 }
@@ -194,6 +199,9 @@ func (s *Stepper) DropsWhileDown() bool { return s.step.unprobed }
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
 
+// ResumesFill is Fills for a step that the last session has left on trial.
+func (s *Stepper) ResumesFill() bool { return s.step.resumesFill }
+
 func (s *Stepper) absolute(path string) string { return record.Join(s.o.Prefix, path) }
 func (s *Stepper) relative(path string) string { return record.Relative(s.o.Prefix, path) }
 
@@ -216,6 +224,8 @@ type step struct {
 	down     bool   // with aside or ahead: the service did not work before it
 	change   string // digest of the change in it
 	values   Values // of its text, if another one may have been composed since
+
+	resumesFill bool // see ResumesFill
 }
 
 // planFacts is what the causes of a plan do not say about its steps.
