@@ -20,7 +20,7 @@ func Notify(state string) {
 	if address == "" {
 		return
 	}
-	conn, err := net.Dial("unixgram", address)
+	conn, err := net.Dial("unixgram", address) //nolint:gosec // the service manager names its own socket
 	if err != nil {
 		return
 	}

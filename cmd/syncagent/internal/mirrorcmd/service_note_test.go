@@ -54,7 +54,7 @@ func TestServiceWaitsAsLongAsItsCommandsMayTake(t *testing.T) {
 	command := []string{"true"}
 	for name, tc := range map[string]struct {
 		change spec.ChangeConfig
-		hours  time.Duration
+		hours  int
 	}{
 		"no command":  {spec.ChangeConfig{Timeout: hour}, 0},
 		"a check":     {spec.ChangeConfig{Timeout: hour, Check: command}, 2},
@@ -65,7 +65,7 @@ func TestServiceWaitsAsLongAsItsCommandsMayTake(t *testing.T) {
 		"a splay":     {spec.ChangeConfig{Timeout: hour, OnChange: command, Probe: command, Splay: hour}, 0},
 	} {
 		for _, entry := range []spec.Entry{&spec.Mirror{ChangeConfig: tc.change}, &spec.Template{ChangeConfig: tc.change}} {
-			if got := timeOfCommands(entry); got.Truncate(time.Hour) != tc.hours*time.Hour {
+			if got := timeOfCommands(entry); int(got.Hours()) != tc.hours {
 				t.Errorf("%s, %T: %s", name, entry, got)
 			}
 		}
