@@ -46,6 +46,7 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot(), rendered: one.template != nil}
 		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
 		f.publishes = one.mode == string(mirror.ModePush)
+		f.presumed = q.rollouts && f.rendered && !record.AnyCovers(one.template.UsedPaths(), q.Path)
 		files = append(files, f)
 	}
 	for _, f := range files {
@@ -55,6 +56,9 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 		reached := stageOf(&f, q)
 		if f.publishes && reached.Stage == progress.StageNone { // the version is not its own, and will never reach its files
 			continue
+		}
+		if f.presumed && !isAwaited() { // a rollout gives such a host a moment, and then leaves it out of the step
+			reached.Fault = cmp.Or(reached.Fault, "mirror "+f.name+": its template has not been rendered yet")
 		}
 		all = slowest(all, reached)
 	}
@@ -69,6 +73,7 @@ type namedFile struct {
 	gate        *gateState // nil: none
 	rendered    bool       // by a template
 	publishes   bool       // in mode push
+	presumed    bool       // no text of the template is known to use the path; before its first one, it claims its whole prefix
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.

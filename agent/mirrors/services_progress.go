@@ -82,6 +82,7 @@ func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []n
 		all = append(all, namedFile{
 			fileState: f, name: one.shownAs, scope: one.scope(), rollouts: one.Rollouts, gate: one.gate.snapshot(),
 			rendered: mode == api.ModeTemplate, publishes: mode == string(mirror.ModePush),
+			presumed: one.Mode == api.ModeTemplate && !record.AnyCovers(one.Uses, p.Path),
 		})
 	}
 	return all
