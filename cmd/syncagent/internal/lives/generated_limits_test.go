@@ -90,6 +90,8 @@ var (
 		"For a template, its new text still reads every value of the change")
 	sameTextCanary = stated("an added canary whose template kept its text had no hold for its other files",
 		"An added canary of that kind needs no hold")
+	savedEdit = stated("an erasure names the saved copy of a local edit",
+		"An erasure does not delete the files that syncagent has saved at a repair, a restore, a takeover, a reverted edit or a lost conflict. `set-aside` names them")
 	expirySkipsCheck = stated("an expiry skips the check",
 		"An expired or revoked value was [removed by force]")
 )

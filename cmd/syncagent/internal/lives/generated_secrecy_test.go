@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,18 +98,24 @@ func (h *history) requireSecrecyAtTheEnd() {
 	}
 }
 
+var setAsideLine = regexp.MustCompile(`: set-aside: .* may have an old version: (.*)`)
+
 // requireErased requires that an erasure in a fleet at rest succeeds, and leaves no old version of its path in any file.
+// After a local edit, it may name the saved copies instead.
 func (h *history) requireErased(p string, r result) {
-	if r.code == cli.ExitReplicas && strings.Contains(r.stderr, "set-aside: ") && len(h.troublesWithin(0, forever, localEdit.is)) > 0 {
-		h.seen.add("no law applies", "an erasure that names the copy of a local edit, which the operator has to remove")
-		return
+	var named []string
+	for _, match := range setAsideLine.FindAllStringSubmatch(r.stderr, -1) {
+		named = append(named, strings.Split(match[1], ", ")...)
 	}
-	if r.code != cli.ExitOK {
+	switch {
+	case r.code == cli.ExitReplicas && len(named) > 0 && len(h.troublesWithin(0, forever, localEdit.is)) > 0:
+		h.excuse(savedEdit)
+	case r.code != cli.ExitOK:
 		h.breach("truth", "an erasure among healthy hosts has exit code %d", r.code)
 	}
 	for _, n := range h.members() {
 		h.search(n, func(file string, w *word) {
-			if w.path == p && w != h.stock[p] {
+			if w.path == p && w != h.stock[p] && !slices.Contains(named, file) {
 				h.breach("secrecy", "after the erasure, %s has %v", file, w)
 			}
 		})
