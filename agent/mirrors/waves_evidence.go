@@ -111,6 +111,7 @@ type evidence struct {
 	open       map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
 	refusal    wave.Answer
 	refuser    *state
+	earlier    wave.Answer   // see addEarlierRefusal
 	harm       string        // the fault of a mirror whose service may be down because of an earlier part of the change
 	wasDown    bool          // the service of a mirror was down before any part of it
 	busy       bool          // see inquiry.isBusy
@@ -137,6 +138,7 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 		a.Kind = wave.Waits
 	case e.seen[queued]:
 		a.Kind, a.Queued, a.Obstacle = wave.Waits, true, e.blocker
+		a.Path, a.Grounds = e.earlier.Path, e.earlier.Grounds
 	case e.seen[trying]:
 		a.Kind, a.For = wave.Tries, e.tries
 	case e.seen[healthy]:
@@ -190,6 +192,7 @@ func (e *evidence) add(m *state) {
 			return
 		}
 	}
+	e.addEarlierRefusal(m, found)
 	e.busy = e.busy || busy
 	if busy || slices.ContainsFunc(found, func(f finding) bool { return f.outcome == trying }) {
 		e.tries = max(e.tries, m.triesFor(e.now))
@@ -363,6 +366,20 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 	}
 	e.refuser, e.refusal = m, wave.Answer{Kind: wave.Refused, Fault: v.Why, Path: p.Path, Grounds: v.Failure}
 	return true
+}
+
+// addEarlierRefusal notes that a mirror waits with later writes, and that its commands have refused a part of the change. If these writes
+// came while the commands ran, no other host has heard of that, and the first one would load that part. A check lets it load nothing.
+func (e *evidence) addEarlierRefusal(m *state, found []finding) {
+	waits := slices.ContainsFunc(found, func(f finding) bool { return f.outcome == queued })
+	if !waits || m.last.Result != progress.ResultRefused || m.last.Failure == progress.FailureCheck {
+		return
+	}
+	last := slices.IndexFunc(e.change, func(p mirror.Planned) bool { return m.gate.Tried[p.Path] == p.Version.String() })
+	alone := evidence{inquiry: e.inquiry}
+	if last >= 0 && alone.addRefusal(m, m.gate, e.change[last], m.last) {
+		e.earlier = alone.refusal
+	}
 }
 
 // counts reports whether a finding is about the tests of the asking mirror. Only then does its success count.

@@ -34,8 +34,8 @@ type Answer struct {
 	Definition progress.Definition
 
 	Fault   string               // Refused, or NotParticipating with Grounds: why
-	Path    string               // Refused: the file at fault
-	Grounds progress.FailureKind // Refused. NotParticipating: its service is down, since it tried a part of the change (FailureUnclear) or before that
+	Path    string               // Refused: the file at fault. Waits: it has refused that part of the change before the rest came
+	Grounds progress.FailureKind // With Path. NotParticipating: its service is down, since it tried a part of the change (FailureUnclear) or before that
 
 	For   time.Duration // Healthy, Tries: since how long at least; 0: the asking host measures it
 	Hosts int           // Healthy: Verdict.Hosts of when it took the change

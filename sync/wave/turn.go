@@ -254,6 +254,8 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 	switch {
 	case a.Kind == Refused:
 		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
+	case a.Kind == Waits && a.Path != "" && !h.refusal.Refused:
+		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Earlier: true, Path: a.Path, Grounds: a.Grounds})
 	case a.wasDownBefore():
 		h.refusal, h.exposed = Blocker{}, false
 	case a.Kind == NotParticipating:

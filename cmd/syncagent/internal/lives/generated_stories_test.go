@@ -279,3 +279,38 @@ func TestG17_CommandAfterAStepThatNeverGotTheLockIsProbed(t *testing.T) {
 		}
 	})
 }
+
+// Nobody hears of the refusal before the next write. Each host is the canary twice, so one of them does not come first in the order:
+// the other one is off, or still leaves the first turn to it because of a refusal that a rollout has repaired.
+func TestG14_CanaryThatRefusesAfterTheNextWriteGoesFirstAgain(t *testing.T) {
+	refuseSlowly := func(h *history) {
+		change := h.changeOf("web/conf=crash")
+		w := change[appsPrefix+"/web/conf"]
+		w.slows, w.delay = restartCommand, 30*time.Second
+		h.perform(&deploy{change: change, way: "batch"})
+		h.pass(20*time.Second, nil)
+		h.write("web/sub/extra", 40*time.Second)
+		h.write("web/conf", 0)
+		h.requireProgress()
+	}
+	for _, features := range []string{"on_change", "rollback"} {
+		t.Run(features, func(t *testing.T) {
+			withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+				programOf("mirror of the role's files", "1,all", features),
+			}}}, "", func(h *history) {
+				for _, other := range []string{"web1", "web2"} {
+					h.befall(hostOff, other, 0, 30*time.Second)
+					h.pass(20*time.Second, nil)
+					refuseSlowly(h)
+
+					h.befall(hostOff, other, 0, 30*time.Second)
+					h.pass(20*time.Second, nil)
+					h.write("web/conf=crash", 20*time.Second)
+					h.rollOut("web/conf", appsPrefix+"/web", "1,all")
+					h.requireProgress()
+					refuseSlowly(h)
+				}
+			})
+		})
+	}
+}
