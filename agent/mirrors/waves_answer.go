@@ -147,6 +147,13 @@ func (s *Set) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirrors
 	if len(mirrors) > 0 {
 		s.waves.askers.note(asker)
 	}
+	if slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.FailsAt != "" }) {
+		skips, err := skippedBy(s.o.Store, q.change)
+		if err != nil {
+			return reply{}, err
+		}
+		q.skipped = writesOf(skips)
+	}
 	a, _, err := s.weigh(q, mirrors)
 	definition := a.Definition
 	if err == nil {

@@ -99,6 +99,13 @@ func (g *gateState) excuses(refused record.Version, v progress.Verdict, change [
 	return slices.Contains(g.Failed, runs.newest().Version.String())
 }
 
+// failsSinceOneOf reports whether the mirror began to fail with one of some writes. If the asking host has skipped that write, the mirror
+// was not failing before, even if FailsAt is a path that only this host has.
+func (b *blame) failsSinceOneOf(writes writeSet) bool {
+	since, _, err := record.ParseVersion(b.FailsVersion)
+	return err == nil && writes[since.Write.String()]
+}
+
 // failedBefore reports whether the mirror has been failing since a version that the asking host runs, or has replaced. Deleted
 // says that the store has no value at FailsAt any more.
 func (b *blame) failedBefore(refused record.Version, change []mirror.Planned, deleted bool) bool {

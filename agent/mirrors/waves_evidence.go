@@ -36,6 +36,7 @@ type inquiry struct {
 	commands   map[string]bool     // the paths after whose change it runs a command
 	aside      bool                // it has set the change aside, behind a stopped one
 
+	skipped  writeSet               // the writes that the asking host has never run, see skippedBy; only if a mirror fails
 	stored   map[string]storedState // the paths of the change, and those that the gates name
 	expiring map[string]bool        // see expiringOf; only if a mirror keeps a refused change out of its files
 	now      time.Time
@@ -356,7 +357,7 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 	case v.Failure.WasDown() && !g.Harmful.stands(versionsOf(e.change)):
 		e.wasDown = true
 		return false
-	case g.excuses(p.Version, v, e.change, e.stored[g.FailsAt].deleted):
+	case !g.failsSinceOneOf(e.skipped) && g.excuses(p.Version, v, e.change, e.stored[g.FailsAt].deleted):
 		return false
 	case v.Failure == progress.FailureDownBefore:
 		e.harm = v.Why

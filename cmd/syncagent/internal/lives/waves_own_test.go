@@ -2,6 +2,7 @@ package lives
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -60,4 +61,43 @@ func TestG14_OwnFileThatOthersMirrorTooGoesInWaves(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The stopped write has one more file for the canary, and the next write replaces all that the others have of it. They have run neither.
+func TestG14_CanaryWithOneMoreFileStopsTheNextWriteToo(t *testing.T) {
+	t.Parallel()
+	for name, shared := range map[string]bool{"own files": false, "shared files": true} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, lockForm{waves: true, rollback: true, unlocked: true, shared: shared}, func(c *cluster) {
+				c.write("second")
+				c.awaitLoaded("second", c.members...)
+				first := slices.IndexFunc(c.members, func(h *host) bool { return h.name == c.restarts()[0] })
+				canary, others := c.members[first], slices.Delete(slices.Clone(c.members), first, first+1)
+				extra, want := canary.name+"/extra", []string{canary.name}
+				if shared {
+					c.configure(canary, "mirrors", fmt.Sprintf(`prefix: /app, dir: %s/wide, waves: [1, +1], rollback: true, `+
+						`on_change: '! grep -rq fails $SYNCAGENT_DIR'`, canary.dir))
+					time.Sleep(time.Minute)
+					extra, want = "extra", nil
+				} else {
+					c.editPolicy(func(rules string) string { return strings.ReplaceAll(rules, " /app read", " /app/{self} read") })
+				}
+				c.forget()
+				file := c.newFile("tree/"+extra, "good")
+				c.write("fails")
+				c.wantRestarts(want...)
+				must(t, os.Remove(file))
+				c.write("fails again")
+				c.wantRestarts(want...)
+				c.write("third")
+				c.awaitLoaded("third", others...)
+
+				// A bad file that was written for the canary alone keeps nothing from the others.
+				c.depot.run("put", "/app/"+extra, "invalid, and fails")
+				time.Sleep(time.Minute)
+				c.write("fourth")
+				c.awaitLoaded("fourth", others...)
+			})
+		})
+	}
 }
