@@ -89,9 +89,12 @@ func (h *history) blamelessFailures(from, until time.Duration) (failures []appRu
 // wasDisturbed reports whether the probe of a change has failed within a span of time because another mirror restarted its application.
 // The law of the lock judges whether it was allowed to.
 func (h *history) wasDisturbed(from, until time.Duration) bool {
-	return slices.ContainsFunc(h.blamelessFailures(from, until), func(r appRun) bool {
-		return r.command == probeCommand && r.app.sharesProcess && !h.troubled(r.app.node, r.at, r.ended, appsDead.is)
-	})
+	return slices.ContainsFunc(h.blamelessFailures(from, until), h.isDisturbed)
+}
+
+// isDisturbed is wasDisturbed for one blameless failure.
+func (h *history) isDisturbed(r appRun) bool {
+	return r.command == probeCommand && r.app.sharesProcess && !h.troubled(r.app.node, r.at, r.ended, appsDead.is)
 }
 
 // await waits until there is no objection, and returns the last one if that takes too long.
@@ -117,11 +120,16 @@ func (h *history) requireProgress() {
 	if len(h.blamelessFailures(h.opened, forever)) > 0 {
 		limit += retryLimit
 	}
-	left := h.await(limit, func() string {
+	objection := func() string {
 		h.confirmRemovals()
 		h.rewriteIfBlamed()
 		return h.unfinished()
-	})
+	}
+	confirmed := len(h.forced)
+	left := h.await(limit, objection)
+	if left != "" && len(h.forced) > confirmed && h.wasDisturbed(h.opened, forever) { // the operator confirms on one host after the other
+		left = h.await(limit, objection)
+	}
 	h.requireSpread()
 	h.requireLock()
 	h.requirePace()
@@ -183,6 +191,7 @@ func (h *history) unfinished() string {
 
 // rewriteIfBlamed writes values again that an application has rolled back although they were good, because it recovered just then.
 // If it had failed with the old files too, the mirror would have to retry by itself.
+// If another mirror's restart for the same write fails the probe again, the hold is too short for both. Only a confirmation helps then.
 func (h *history) rewriteIfBlamed() {
 	change, runs := stock{}, h.book.since(max(h.opened, h.rewritten))
 	for _, a := range h.apps() {
@@ -194,7 +203,13 @@ func (h *history) rewriteIfBlamed() {
 		files, wanted := a.files().words(), a.wants(h.stock).words()
 		isMissing := func(text string) bool { return slices.Contains(wanted, text) && !slices.Contains(files, text) }
 		hasTried := func(r appRun) bool { return slices.Equal(r.words, wanted) || slices.ContainsFunc(r.words, isMissing) }
-		if !recoveredInRollback(own, lastIndex(own, hasTried)) {
+		tried := lastIndex(own, hasTried)
+		if !recoveredInRollback(own, tried) {
+			continue
+		}
+		if h.rewritten > h.opened && h.isDisturbed(own[tried]) {
+			h.excuse(shortHold)
+			h.confirm(a)
 			continue
 		}
 		for _, p := range those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName }) {
