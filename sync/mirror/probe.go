@@ -49,7 +49,7 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 	}
 	r := judge(&check.Probe{
 		Job: pr.commands.probeJob(paths), Hold: pr.o.Hold,
-		Loaded: func() (bool, error) {
+		Loaded: func() (bool, []byte, error) {
 			pr.lockCheck.serveTriggers(ctx)
 			return check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed)
 		},

@@ -81,6 +81,25 @@ func TestProbeDoesNotPassWhatNoCommandLoaded(t *testing.T) {
 	s.expect(map[string]string{"a": "200"})
 }
 
+// The run with the old files succeeds, so the trigger itself no longer has that output.
+func TestRollbackKeepsTheOutputOfTheTriggerThatFailed(t *testing.T) {
+	t.Parallel()
+	for _, attempts := range []int{0, 1} {
+		s := newSite(t)
+		command := "! grep 404 '" + s.path("a") + "' && " + s.reload
+		s.opt.Triggers = trigger.New(trigger.Options{
+			Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: command, Timeout: time.Minute, Attempts: attempts}}, DebounceMin: time.Millisecond,
+		})
+		m := s.run()
+		eventually(t, "the site is up", func() bool { return m.Status().State == StateOK && s.serves("200") })
+		s.src.write(put("/p/a", "404"))
+		eventually(t, "refused", func() bool { return m.Status().State == StateIncomplete })
+		if st := m.Status(); !strings.Contains(st.LastError, "it cannot test the change") || st.LastOutput != "404" {
+			t.Errorf("with %d attempts: %+v", attempts, st)
+		}
+	}
+}
+
 func TestChangeIsTriedAgainIfTheProbeFailsWithoutIt(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

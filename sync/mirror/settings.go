@@ -414,7 +414,7 @@ func (s *session) probeSettings(ctx context.Context, paths []string) trigger.Res
 	defer endProbe()
 	probe := check.Probe{
 		Job: s.commands.probeJob(paths), Hold: min(s.o.Hold, DefaultHold),
-		Loaded: func() (bool, error) { return true, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },
+		Loaded: func() (bool, []byte, error) { return true, nil, nil }, Overtaken: func() (waits, mayRepair bool) { return false, false },
 	}
 	return probe.Holds(ctx)
 }

@@ -403,7 +403,7 @@ func TestGivingUpOutlivesARestart(t *testing.T) {
 	stop()
 	m, _ = start()
 	eventually(t, "the start", func() bool { return m.Status().State == StateOK })
-	if why := b.opt.Triggers.Failed("/p/site"); !strings.Contains(why, "given up") {
+	if why, _ := b.opt.Triggers.Failed("/p/site"); !strings.Contains(why, "given up") {
 		t.Errorf("the failure is %q", why)
 	}
 	if got, _ := m.LastGood(); !maps.Equal(got, map[string]record.Version{"/p/site": good}) {

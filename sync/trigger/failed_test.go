@@ -16,7 +16,7 @@ func TestFailedIsOfTheChangesThatARunSaw(t *testing.T) {
 	for i, write := range []string{"5", "6", "4", "4", ""} {
 		failed := func(path string, want bool) {
 			t.Helper()
-			if got := b.r.Failed(path); (got != "") != want || want && !strings.Contains(got, "exit status 1") {
+			if got, _ := b.r.Failed(path); (got != "") != want || want && !strings.Contains(got, "exit status 1") {
 				t.Errorf("%s at %q: %q", path, write, got)
 			}
 		}

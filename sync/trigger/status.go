@@ -32,6 +32,16 @@ func (r *Runner) Status() []Status {
 	return out
 }
 
+// Output returns what the last run of a trigger has printed.
+func (r *Runner) Output(name string) []byte {
+	for _, t := range r.Status() {
+		if t.Name == name {
+			return t.LastOutput
+		}
+	}
+	return nil
+}
+
 // TrialRuns returns how many commands Try has run. Status does not list them.
 func (r *Runner) TrialRuns() int64 { return r.trialRuns.Load() }
 
@@ -43,19 +53,19 @@ func (r *Runner) Stalled() bool {
 	return slices.ContainsFunc(round.triggers, func(t *state) bool { return t.mirror == r.mirror && t.work.Stalled() })
 }
 
-// Failed returns why the last run of a trigger for a path has failed, unless changes have come since; empty otherwise. Their writes do
-// not tell which came later: a rollback brings an older one, and a removal or the text of a template may have none.
-func (r *Runner) Failed(path string) string {
+// Failed returns why the last run of a trigger for a path has failed, and what it printed, unless changes have come since; empty otherwise.
+// Their writes do not tell which came later: a rollback brings an older one, and a removal or the text of a template may have none.
+func (r *Runner) Failed(path string) (why string, output []byte) {
 	for _, t := range r.triggers {
 		t.mu.Lock()
 		_, seen := t.failed[path]
-		why, mayRecover := t.status.LastError, t.mayRecover()
+		last, mayRecover := t.status, t.mayRecover()
 		t.mu.Unlock()
 		if seen && !mayRecover {
-			return fmt.Sprintf("trigger %q: %s", t.spec.Name, why)
+			return fmt.Sprintf("trigger %q: %s", t.spec.Name, last.LastError), last.LastOutput
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // MayRecover reports whether a trigger whose last run failed has yet to finish one for changes that came later.

@@ -36,8 +36,9 @@ var ErrOvertaken = errors.New("a later change waits")
 type Probe struct {
 	Job
 	Hold time.Duration
-	// Loaded reports whether the commands that make the service load its files have run. An error counts as a failed run of the probe.
-	Loaded func() (bool, error)
+	// Loaded reports whether the commands that make the service load its files have run. An error counts as a failed run of the probe,
+	// with the output of the command that has failed.
+	Loaded func() (loaded bool, output []byte, err error)
 	// Overtaken reports whether a later change waits, and whether that may be a repair. Values with a TTL are none: backends that come
 	// and go must not keep a failing probe from its verdict.
 	Overtaken func() (waits, mayRepair bool)
@@ -75,8 +76,8 @@ func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, goo
 	for {
 		p.Work.Step()
 		start := time.Now()
-		loaded, err := p.Loaded()
-		r := trigger.Result{Exit: -1, Err: err}
+		loaded, output, err := p.Loaded()
+		r := trigger.Result{Exit: -1, Output: output, Err: err}
 		if loaded && err == nil {
 			r = p.Run(ctx)
 		}
@@ -103,8 +104,8 @@ func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, goo
 	}
 }
 
-// Loaded reports whether all triggers of a mirror have run for some paths below its prefix, or why one of them has failed.
-func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths layout.Set) (bool, error) {
+// Loaded reports whether all triggers of a mirror have run for some paths below its prefix, or why one of them has failed and what it printed.
+func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths layout.Set) (loaded bool, output []byte, err error) {
 	done := true
 	for name, marks := range j.Due() {
 		if name == trigger.Unread || !triggers.Has(name) {
@@ -115,17 +116,17 @@ func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths l
 				continue
 			}
 			done = false
-			if why := triggers.Failed(record.Join(prefix, path)); why != "" {
-				return false, fmt.Errorf("it cannot test the change: %s", why)
+			if why, printed := triggers.Failed(record.Join(prefix, path)); why != "" {
+				return false, printed, fmt.Errorf("it cannot test the change: %s", why)
 			}
 		}
 	}
 	for name, f := range j.GaveUp() {
 		for path := range f.Paths {
 			if done && paths[path] {
-				return false, fmt.Errorf("it cannot test the change: trigger %q: %s", name, f.Why)
+				return false, triggers.Output(name), fmt.Errorf("it cannot test the change: trigger %q: %s", name, f.Why)
 			}
 		}
 	}
-	return done, nil
+	return done, nil, nil
 }

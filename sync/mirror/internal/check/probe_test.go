@@ -38,7 +38,7 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 			now := func() int { return int(time.Since(began) / time.Second) }
 			p := Probe{
 				Hold:   time.Duration(c.hold) * time.Second,
-				Loaded: func() (bool, error) { return now() >= c.loads, c.loadErr },
+				Loaded: func() (bool, []byte, error) { return now() >= c.loads, nil, c.loadErr },
 				Overtaken: func() (waits, mayRepair bool) {
 					waits = c.overtake > 0 && now() >= c.overtake
 					return waits, waits
