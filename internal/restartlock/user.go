@@ -17,7 +17,7 @@ type User interface {
 // Use is what a mirror does with the lock at one moment. With the zero value it is done with it.
 type Use struct {
 	Works  bool // files change, or a command runs or has yet to run for the first time
-	Fails  bool // the last run of a command or of the probe has failed
+	Fails  bool // the last run of a command has failed, or the probe fails after the time to come up
 	Probes bool // the probe has not passed since the last command
 }
 

@@ -128,7 +128,7 @@ func (m *Mirror) LockUse() (use restartlock.Use) {
 	}
 	use = m.lock.commandUse(m.o.Triggers, j)
 	use.Works = use.Works || passes
-	use.Fails = use.Fails || m.board.get().ProbeFails != ""
+	use.Fails = use.Fails || m.lock.lookout.Load().keepsFailing()
 	return use
 }
 

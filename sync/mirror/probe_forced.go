@@ -35,6 +35,9 @@ type lookout struct {
 	due    bool               // the probe has not passed since the last forced step
 	paused bool               // a pass changes files, or runs the probe itself
 	cancel context.CancelFunc // ends the present series of runs
+
+	failsSince time.Time // the first of the failed runs in a row; zero: the last run has succeeded
+	failedLast time.Time // the last of them; the time of a pause after it says nothing about the application
 }
 
 // newLookout returns nil for a mirror without a probe.
@@ -101,6 +104,13 @@ func (l *lookout) isDue() (due bool) {
 	return due
 }
 
+// keepsFailing reports whether the probe has failed for longer than a trial gives the application to come up. Until then a restart lock
+// must not take the next change of the host for a repair.
+func (l *lookout) keepsFailing() (fails bool) {
+	l.change(func() { fails = !l.failsSince.IsZero() && l.failedLast.Sub(l.failsSince) >= min(l.o.Hold, l.o.Timeout) })
+	return fails
+}
+
 // setDue needs the lock.
 func (l *lookout) setDue(due bool) {
 	var err error
@@ -117,8 +127,14 @@ func (l *lookout) setDue(due bool) {
 	}
 }
 
-// report posts the result of a run.
+// report posts the result of a run. It needs the lock.
 func (l *lookout) report(failure error) {
+	l.failedLast = time.Now()
+	if failure == nil {
+		l.failsSince, l.failedLast = time.Time{}, time.Time{}
+	} else if l.failsSince.IsZero() {
+		l.failsSince = l.failedLast
+	}
 	l.board.set(func(s *Status) {
 		switch {
 		case failure != nil && s.ProbeFails == "":

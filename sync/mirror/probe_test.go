@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/bubble"
 	"syncagent/sync/trigger"
 )
 
@@ -98,6 +99,39 @@ func TestRollbackKeepsTheOutputOfTheTriggerThatFailed(t *testing.T) {
 			t.Errorf("with %d attempts: %+v", attempts, st)
 		}
 	}
+}
+
+func TestHolderOfALockFailsOnlyAfterTheTimeToComeUp(t *testing.T) {
+	t.Parallel()
+	for hold, fails := range map[time.Duration]bool{time.Hour: false, 100 * time.Millisecond: true} {
+		s := newSite(t)
+		s.opt.Trial, s.opt.Hold, s.opt.Timeout = shell(s.reload), hold, time.Hour
+		s.opt.MayRun = func() bool { return true }
+		s.src.write(put("/p/a", "500")) // first files are not on trial
+		m := s.run()
+		eventually(t, "a run of the probe fails", func() bool { return m.Status().ProbeFails != "" })
+		if fails {
+			eventually(t, "the holder fails", func() bool { return m.LockUse().Fails })
+		} else if use := m.LockUse(); use.Fails || !use.Probes {
+			t.Errorf("the application is coming up: %+v", use)
+		}
+	}
+}
+
+// The trial of the next change pauses the probe for the files in place.
+func TestPauseDoesNotTurnAnEarlyFailureOfAProbeIntoALastingOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.opt.Hold = 3 * time.Second
+		l := s.mirror().newLookout()
+		for i, want := range []bool{false, true} {
+			l.change(func() { l.report(errors.New("down")) })
+			time.Sleep(time.Minute)
+			if l.keepsFailing() != want {
+				t.Errorf("after %d failed runs, it keeps failing: %t", i+1, !want)
+			}
+		}
+	})
 }
 
 func TestChangeIsTriedAgainIfTheProbeFailsWithoutIt(t *testing.T) {
