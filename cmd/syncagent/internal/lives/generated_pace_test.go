@@ -133,6 +133,8 @@ func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
 		switch {
 		case t.began+jitter < opens && t.lock && t.check && h.haveAllFailedTheirCheck(d, before, t.began):
 			h.excuse(ownCheck)
+		case t.began+jitter < opens && t.lock && t.check && t.began+jitter >= t.roomAt(d, h.withoutFailedChecks(d, before, t.began), n):
+			h.excuse(ownCheck) // it takes the place of that host in a wave of several
 		case t.began+jitter < opens && t.began+jitter >= t.roomAt(d, before, n-absent):
 			h.excuse(shareOfPresent)
 		case t.began+jitter < opens && h.followsUnclearFailure(d, before, t):
@@ -235,6 +237,15 @@ func (h *history) haveAllFailedTheirCheck(d *deploy, turns []turn, until time.Du
 	runs := those(h.book.since(d.began), func(r appRun) bool { return r.at < until })
 	open := those(turns, func(t turn) bool { return t.healthy() > until })
 	return !slices.ContainsFunc(open, func(t turn) bool { return !lastRun(runs, t.app, checkCommand).failed() })
+}
+
+// withoutFailedChecks leaves out the turns whose last check before a time has failed, and that have started no restart.
+func (h *history) withoutFailedChecks(d *deploy, turns []turn, until time.Duration) []turn {
+	runs := those(h.book.since(d.began), func(r appRun) bool { return r.at < until })
+	return those(turns, func(t turn) bool {
+		restart := lastRun(runs, t.app, restartCommand)
+		return !lastRun(runs, t.app, checkCommand).failed() || (restart.command != "" && restart.at >= t.began)
+	})
 }
 
 // mayBeReplaced reports whether a trouble before a turn may have taken it or an earlier one out of the count. The law of spread judges how
