@@ -365,6 +365,10 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 	case v.Failure == progress.FailureCutShort: // this is the first verdict on the part that took the service down
 		v.Failure = progress.FailureCommand
 	}
+	// Other hosts may go past the other kinds of failure, so these must not hide the failed command of another mirror.
+	if e.refuser != nil && e.refusal.Grounds == progress.FailureCommand && v.Failure != progress.FailureCommand {
+		return true
+	}
 	e.refuser, e.refusal = m, wave.Answer{Kind: wave.Refused, Fault: v.Why, Path: p.Path, Grounds: v.Failure}
 	return true
 }
