@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"maps"
 	"slices"
 
 	"syncagent/sync/mirror"
@@ -65,18 +66,41 @@ func (g *gateMemory) repairParts() (changed bool) {
 	return true
 }
 
-// refusedParts returns those of all gates, whether or not their mirrors run. It returns none if a gate has let a version of the change
-// itself through, since only a pass ends the refusal of that.
-func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart) {
+// refusedParts returns those of all gates, whether or not their mirrors run. It returns none, and needsPass, if a gate has let a version
+// of the change itself through, since only a pass ends the refusal of that.
+func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart, needsPass bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range m.gates {
 		if slices.ContainsFunc(change, func(p mirror.Planned) bool { return g.Tried[p.Path] == p.Version.String() }) {
-			return nil
+			return nil, true
 		}
 		parts = append(parts, g.RefusedParts...)
 	}
-	return parts
+	return parts, false
+}
+
+// partsRepairedWithoutTurn returns the paths that a mirror has tried together with a part of a change, that the change lacks, and that
+// the store has replaced since. A rollout of such a path gives a template all its values at once, so they get no other turn.
+func (s *Set) partsRepairedWithoutTurn(change []mirror.Planned, mirrors []state) (parts []refusedPart, err error) {
+	own := versionsOf(change)
+	for _, m := range mirrors {
+		tried := m.gate.Tried
+		shared := slices.IndexFunc(change, func(p mirror.Planned) bool { return tried[p.Path] == p.Version.String() })
+		if shared < 0 {
+			continue
+		}
+		stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(tried)))
+		if err != nil {
+			return nil, err
+		}
+		for path, now := range stored {
+			if own[path].IsZero() && now.version.String() != tried[path] {
+				parts = append(parts, refusedPart{Path: path, Write: change[shared].Version.Write.String(), Repaired: true})
+			}
+		}
+	}
+	return parts, nil
 }
 
 // withRepairs returns the answer about a change, given that this host may have refused other parts of its writes earlier.
@@ -94,7 +118,14 @@ func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, ask
 	}
 	// A version can be in place without counting as a pass, such as one to which a rollout has gone back. No further pass will come.
 	open := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return slices.Contains(r.passed, p.Path) })
-	parts := s.waves.memory.refusedParts(open)
+	parts, needsPass := s.waves.memory.refusedParts(open)
+	if takesNoPart && !needsPass {
+		repaired, err := s.partsRepairedWithoutTurn(change, mirrors)
+		if err != nil {
+			return a, err
+		}
+		parts = append(parts, repaired...)
+	}
 	if len(parts) == 0 {
 		return a, nil
 	}

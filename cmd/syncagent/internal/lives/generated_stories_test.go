@@ -314,3 +314,15 @@ func TestG14_CanaryThatRefusesAfterTheNextWriteGoesFirstAgain(t *testing.T) {
 		})
 	}
 }
+
+// The rollout gives the refuser a text with the rest of the write, without a turn. The other host has no part in that rollout.
+func TestG14_RolloutRepairsTheOverrideThatHasStoppedADefault(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("stored template with an override", "1,all", "rollback"),
+	}}}, "", func(h *history) {
+		h.befall(hostOff, "web2", 0, 30*time.Second) // so web1 is the canary
+		h.pass(20*time.Second, nil)
+		h.write("/cfg/hosts/web1/override=crash /cfg/templates/web/defaults", 30*time.Second)
+		h.rollOut("/cfg/hosts/web1/override", "/cfg/hosts/web1", "1,all")
+	})
+}
