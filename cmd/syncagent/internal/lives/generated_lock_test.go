@@ -98,11 +98,21 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 		h.breach("the lock", "%v came while %s was down from its restart at %v", r, down[0].app, down[0].restart.at)
 	case len(fresh) == 0 && a.upAt > 0 && r.at < a.upAt+jitter:
 		h.excuse(unbrokenLock)
+	case len(fresh) == 0 && h.failedResumedProbe(a, rivals):
+		h.excuse(resumedProbe)
 	case h.lostLease(a.app, a.restart.at, r.at):
 		h.excuse(expirySkipsCheck)
 	default:
 		h.breach("the lock", "%v follows no check that has passed under the lock", r)
 	}
+}
+
+// failedResumedProbe reports whether the agent has stopped during the hold of an application, whose probe has failed afterwards. The lock
+// outlasts such a stop, so no other host may have restarted meanwhile.
+func (h *history) failedResumedProbe(a *lockedApp, rivals []*lockedApp) bool {
+	gaveLock := slices.ContainsFunc(rivals, func(other *lockedApp) bool { return other.restart.at > a.restart.at })
+	stopped := a.upAt >= a.restart.at && h.troubled(a.node, a.upAt, a.upAt+a.hold+jitter, troubleKind.stopsAgent)
+	return a.probe && a.wellAt == forever && stopped && !gaveLock
 }
 
 // judgeAbsence requires that a host does not take the lock for a write that came after another host fell silent or was marked.
