@@ -34,18 +34,18 @@ syncagent put /config/shop/shop.ini old --wait all`)
 	}
 	_, ofMirrors := troubleshooting(r.t)
 	r.readText(troubleshootingPage, ofMirrors, []example{
-		example{
+		{
 			begins: "web1$ syncagent rm -r", then: "web1: test -e /srv/www/index.html",
 			before: onlyMirror(wwwMirror) + until("syncagent status | grep '/srv/www: ok, 4 files'"),
 		},
-		example{begins: "web1$ syncagent mirror confirm", then: "web1: test ! -e /srv/www/index.html"},
-		example{
+		{begins: "web1$ syncagent mirror confirm", then: "web1: test ! -e /srv/www/index.html"},
+		{
 			begins: "web1$ syncagent mirror reset", then: "web1: ls /srv/www/{index.html,other}",
 			// A running mirror could refill the directory before the other one is there.
 			before: "web1: syncagent import www /www" + waitOnWeb1 + onlyMirror(appMirror) +
 				"web1: cd /srv; mv www www.old; install -d -o syncagent -g syncagent www; touch www/other\n" +
 				onlyMirror(wwwMirror) + until("syncagent status | grep mirror-halted"),
 		},
-		example{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all --for stored", adapt: first},
+		{begins: "web1$ syncagent hosts", before: "web1: syncagent put /config/shop/shop.ini new --wait all --for stored", adapt: first},
 	})
 }

@@ -62,43 +62,43 @@ syncagent import nginx /config/nginx --key deploy.key --wait all`)
 	r.host("web1").login = "export SYNCAGENT_ADMIN_KEY=fleet/admin.key\n"
 	incidents, _ := runbooks(t)
 	r.readText(runbooksPage, incidents, []example{
-		example{
+		{
 			begins: "syncagent rm", on: "web1", with: map[string]string{"erase": "erase -y"},
 			before: "web1: printf misplaced | syncagent put /config/db-password - --wait all\nweb3: grep -rq misplaced /var/lib/syncagent",
 			then:   "web3: ! grep -rs misplaced /var/lib/syncagent*",
 		},
 
-		example{begins: "syncagent history", on: "web1", before: "web1: " + writes("bad") + oldKey + loaded, then: serve(all, "bad")},
-		example{begins: "syncagent restore", on: "web1", with: map[string]string{"10m": "$(cat good-at)"}, then: serve(all, "good")},
+		{begins: "syncagent history", on: "web1", before: "web1: " + writes("bad") + oldKey + loaded, then: serve(all, "bad")},
+		{begins: "syncagent restore", on: "web1", with: map[string]string{"10m": "$(cat good-at)"}, then: serve(all, "good")},
 
-		example{
+		{
 			begins: "systemctl mask", on: "web2", with: map[string]string{"$EDITOR": "sed -i s/good/fixed/"},
 			then: "web2: systemctl restart syncagent-services\nweb1: syncagent hosts | grep mirror-gone\n" + serve("web2", "fixed") + serve("web1 web3", "good"),
 		},
-		example{begins: "syncagent edit", on: "web1", with: map[string]string{"syncagent": "EDITOR='sed -i s/good/fixed/' syncagent"}, then: serve(all, "fixed")},
-		example{begins: "systemctl unmask", on: "web2", then: "web1: syncagent hosts /config/nginx\n" + serve(all, "fixed")},
+		{begins: "syncagent edit", on: "web1", with: map[string]string{"syncagent": "EDITOR='sed -i s/good/fixed/' syncagent"}, then: serve(all, "fixed")},
+		{begins: "systemctl unmask", on: "web2", then: "web1: syncagent hosts /config/nginx\n" + serve(all, "fixed")},
 
-		example{
+		{
 			begins: "systemctl mask", on: all,
 			then: "web1: " + writes("later") + " --wait all --for stored\nweb1: syncagent hosts | grep -c mirror-gone | grep 3\n" + serve(all, "fixed"),
 		},
-		example{begins: "systemctl unmask", on: all, then: serve(all, "later")},
+		{begins: "systemctl unmask", on: all, then: serve(all, "later")},
 
-		example{ // the hosts run a superseded version of the key, since its last one is refused
+		{ // the hosts run a superseded version of the key, since its last one is refused
 			begins: "syncagent acl revoke deploy", on: "web1",
 			before: "web1: " + writes("intruder") + oldKey + loaded + "web1: ! " + writes("too many words") + oldKey + loaded,
 			then:   "web1: ! " + writes("again") + oldKey + "\n" + settled + serve(all, "intruder"),
 		},
-		example{begins: "syncagent acl admit", on: "web1", then: "web1: ! " + writes("again") + oldKey},
-		example{begins: "syncagent import", on: "web1", then: serve(all, "good")},
+		{begins: "syncagent acl admit", on: "web1", then: "web1: ! " + writes("again") + oldKey},
+		{begins: "syncagent import", on: "web1", then: serve(all, "good")},
 
-		example{begins: "admin$ syncagent acl revoke web3", before: "web3: " + writes("kept") + loaded},
-		example{
+		{begins: "admin$ syncagent acl revoke web3", before: "web3: " + writes("kept") + loaded},
+		{
 			begins: "syncagent acl revoke invite-hosts", on: "web1", before: renewal + "web3: " + lost,
 			then: settled + serve("web1 web2", "kept") + "web3: " + startsFromFile + " --no-block\nweb3: syncagent status | grep 'it is revoked'",
 		},
 
-		example{
+		{
 			begins: "syncagent id new", on: "web1",
 			then: "web1: ! syncagent acl invite @hosts --admin-key fleet/admin.key\nweb1: " + writes("last") + loaded + serve("web1 web2", "last"),
 		},

@@ -66,55 +66,55 @@ func TestRoutine(t *testing.T) {
 	const served = "curl -sSk https://localhost/ | grep welcome"
 	_, routine := runbooks(t)
 	r.readText(runbooksPage, routine, []example{
-		example{begins: "syncagent acl admit web2", on: "admin", before: "admin: mkdir shop; echo first >shop/shop.ini"},
-		example{begins: "syncagent acl edit", on: "admin", with: withEditor("echo " + inText(r, "@shop /apps/shop read") + " >>")},
+		{begins: "syncagent acl admit web2", on: "admin", before: "admin: mkdir shop; echo first >shop/shop.ini"},
+		{begins: "syncagent acl edit", on: "admin", with: withEditor("echo " + inText(r, "@shop /apps/shop read") + " >>")},
 		r.entry(`"@shop":`),
 		r.addEntries(onEach("web2 web3", "grep first /run/started-with") + "web1: test ! -e /etc/shop"),
 
-		example{begins: "syncagent import units", on: "admin", before: "admin: " + hasUnits},
+		{begins: "syncagent import units", on: "admin", before: "admin: " + hasUnits},
 		r.entry("  mirrors:\n    - name: units"),
-		example{
+		{
 			begins: "syncagent export /config/nginx copy", on: "admin", adapt: calls((*reader).addEntriesAsLinked),
 			then: "admin: syncagent import copy /config/nginx --delete 2>&1 | grep '0 written, 3 unchanged, 0 deleted'\n" +
 				onEach(threeHosts, "systemctl is-active report.timer; systemctl show nginx | grep LimitNOFILE=9999"),
 		},
 
-		example{
+		{
 			begins: "syncagent acl edit", on: "admin", with: withEditor("sed -i '/^group *@shop/s/ web3[^ ]*//'"),
 			then: "web3: syncagent status | grep mirror-held; systemctl is-active shop",
 		},
-		example{begins: "syncagent mirror confirm", on: "web3", then: "web3: test ! -e /etc/shop/shop.ini\n" + allOK},
-		example{begins: "syncagent hosts", on: "admin", adapt: calls(func(r *reader) { reboot(r, "web2"); r.eachSoon(allOK) })},
-		example{
+		{begins: "syncagent mirror confirm", on: "web3", then: "web3: test ! -e /etc/shop/shop.ini\n" + allOK},
+		{begins: "syncagent hosts", on: "admin", adapt: calls(func(r *reader) { reboot(r, "web2"); r.eachSoon(allOK) })},
+		{
 			begins: "echo 'Dpkg::Options", on: "web3",
 			before: "web3: " + buildsPackages + "; dpkg -i demo1.deb\nadmin: syncagent put /config/nginx/demo stored --wait all --for triggered",
 			then:   "web3: apt-get install -y ./demo2.deb; grep stored /etc/nginx/demo; grep packaged2 /etc/nginx/demo.dpkg-dist",
 		},
-		example{begins: "syncagent acl admit \"$(", on: "admin", then: "admin: SYNCAGENT_KEY_FILE=ann.key syncagent put /by ann; syncagent history /by | grep -w ann"},
+		{begins: "syncagent acl admit \"$(", on: "admin", then: "admin: SYNCAGENT_KEY_FILE=ann.key syncagent put /by ann; syncagent history /by | grep -w ann"},
 
-		example{begins: "syncagent import shop", on: "admin", before: "web2: systemctl start shop\nadmin: echo second >shop/shop.ini", then: "web2: grep second /run/started-with"},
-		example{
+		{begins: "syncagent import shop", on: "admin", before: "web2: systemctl start shop\nadmin: echo second >shop/shop.ini", then: "web2: grep second /run/started-with"},
+		{
 			begins: "syncagent import nginx", on: "admin", with: map[string]string{"syncagent": "env -u SYNCAGENT_ADMIN_KEY syncagent"},
 			before: "admin: syncagent services show >services.yaml; syncagent acl show >policy.txt", then: "admin: syncagent get /config/nginx/demo",
 		},
-		example{begins: "ssh root@web2", adapt: func(block string) string { deployWithoutWeb1(r, block); return block }},
+		{begins: "ssh root@web2", adapt: func(block string) string { deployWithoutWeb1(r, block); return block }},
 
-		example{begins: "web3$ syncagent status"},
-		example{begins: "syncagent ls /", except: "lookAtFleet types it below"},
-		example{begins: "hosts=", except: "lookAtFleet types it below"},
-		example{begins: "syncagent backup", on: "web1", then: "admin: " + inText(r, "syncagent get /backups/done")},
+		{begins: "web3$ syncagent status"},
+		{begins: "syncagent ls /", except: "lookAtFleet types it below"},
+		{begins: "hosts=", except: "lookAtFleet types it below"},
+		{begins: "syncagent backup", on: "web1", then: "admin: " + inText(r, "syncagent get /backups/done")},
 
-		example{begins: "syncagent export", on: "admin", then: "admin: tar -tf values.tar | grep config/nginx/tls/www.key", adapt: calls(func(r *reader) {
+		{begins: "syncagent export", on: "admin", then: "admin: tar -tf values.tar | grep config/nginx/tls/www.key", adapt: calls(func(r *reader) {
 			lookAtFleet(r)
 			removeShop(r)
 			r.run("admin", dependents)
 		})},
-		example{
+		{
 			begins: "systemctl stop syncagent-services", on: threeHosts, with: map[string]string{" || true": " >>found"},
 			before: onEach(threeHosts, "echo '30 3 * * * root syncagent backup /var/backups/syncagent' >/etc/cron.d/nightly"),
 			then:   onEach(threeHosts, "grep /run/token found; grep /etc/cron.d/nightly found"),
 		},
-		example{begins: "apt purge", on: threeHosts, with: map[string]string{"purge": "purge -y"}, then: onEach(threeHosts, served+"; grep secret /run/token/value")},
+		{begins: "apt purge", on: threeHosts, with: map[string]string{"purge": "purge -y"}, then: onEach(threeHosts, served+"; grep secret /run/token/value")},
 	})
 	reboot(r, "web3")
 	r.host("web3").soon(served + "; systemctl is-active report.timer; ! command -v syncagent")
