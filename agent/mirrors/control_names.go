@@ -83,7 +83,7 @@ func choose(name string, all []namesake, concerns func(namesake) (bool, error)) 
 	for _, one := range all {
 		concerned, err := concerns(one)
 		if err != nil {
-			return namesake{}, api.Errorf(kv.CodeOf(err), "%q fits several mirrors, and that of %s cannot be asked: %w", name, one.dir, err).
+			return namesake{}, api.Errorf(kv.CodeOf(err), "%q fits several mirrors, and the mirror of %s cannot be asked: %w", name, one.dir, err).
 				WithHint("name the one that you mean by its directory")
 		}
 		if concerned {
