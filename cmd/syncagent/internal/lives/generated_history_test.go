@@ -25,8 +25,9 @@ type history struct {
 	opened time.Duration // when the chapter began
 	atRest stock         // the values at that time
 
-	rewritten time.Duration // when values that were wrongly blamed were last written again
-	rests     bool          // nothing has been deployed since the fleet came to rest
+	rewritten time.Duration          // when values that were wrongly blamed were last written again
+	blamers   map[*app]time.Duration // when that was last done for each application
+	rests     bool                   // nothing has been deployed since the fleet came to rest
 
 	lockJudged int // so many runs
 	paceJudged int // so many deploys
@@ -39,7 +40,7 @@ type forcing struct {
 }
 
 func newHistory(e *estate) *history {
-	return &history{troubles: &troubles{estate: e}, stock: stock{}, luck: newLuck(e.seed, 1)}
+	return &history{troubles: &troubles{estate: e}, stock: stock{}, blamers: map[*app]time.Duration{}, luck: newLuck(e.seed, 1)}
 }
 
 // draw chooses what the seed leans to, and its chapters.

@@ -92,7 +92,7 @@ var (
 		"A percentage may leave out hosts that were off when the change began")
 	noLongerRead = stated("hosts took a write one by one, because their template stopped reading one of its values",
 		"For a template, its new text still reads every value of the change")
-	sameTextCanary = stated("an added canary whose template kept its text had no hold for its other files",
+	sameTextCanary = stated("an added canary whose template kept its text had no hold for files that it was not to test",
 		"An added canary of that kind needs no hold")
 	savedEdit = stated("an erasure names the saved copy of a local edit",
 		"An erasure does not delete the files that syncagent has saved at a repair, a restore, a takeover, a reverted edit or a lost conflict. `set-aside` names them")
