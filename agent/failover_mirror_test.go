@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -22,21 +23,32 @@ type remoteReader struct {
 	t             *testing.T
 	ahead, behind *testAgent
 	job           ed25519.PrivateKey // may write
-	dir           string
+	dir, logFile  string
 	setup         mirrors.Setup
 }
 
 func newRemoteReader(t *testing.T) remoteReader {
 	t.Helper()
+	r := newConnectedReader(t)
+	r.behind.cutOff()
+	return r
+}
+
+// newConnectedReader leaves it to the caller to cut the second agent off.
+func newConnectedReader(t *testing.T) remoteReader {
+	t.Helper()
 	job := newKey(t)
 	agents := newFleet(t, 2, []string{fmt.Sprint("identity job ", record.KeyOf(job)), "job / rw"}, nil)
 	r := remoteReader{t: t, ahead: agents[0], behind: agents[1], job: job, dir: t.TempDir()}
-	r.setup = mirrors.Setup{StateDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+	r.logFile = filepath.Join(t.TempDir(), "log")
+	log, err := os.Create(r.logFile)
+	r.must(err)
+	t.Cleanup(func() { _ = log.Close() })
+	r.setup = mirrors.Setup{StateDir: t.TempDir(), Log: slog.New(slog.NewTextHandler(log, nil))}
 	for _, path := range []string{"/certs/a", "/certs/b"} {
 		r.ahead.mustPut(path, filepath.Base(path))
 		r.behind.awaitValue(path)
 	}
-	r.behind.cutOff()
 	return r
 }
 
@@ -81,20 +93,22 @@ func (r remoteReader) await(want string) {
 	})
 }
 
+// remoteReaders make a mirror and a template that use both agents.
+var remoteReaders = map[string]func(remoteReader) *mirrors.Mirror{
+	"mirror": func(r remoteReader) *mirrors.Mirror { return r.mirror("pull", r.ahead, r.behind) },
+	"template": func(r remoteReader) *mirrors.Mirror {
+		settings := config.TemplateConfig{Source: filepath.Join(r.t.TempDir(), "template"), Destination: filepath.Join(r.dir, "t")}
+		text := `{{range ls "/certs"}}{{.Value}}{{end}}{{if keyExists "/certs/b"}}{{end}}`
+		r.must(os.WriteFile(settings.Source, []byte(text), 0o600))
+		m, err := mirrors.NewTemplate(&settings, settings.Destination, mirrors.Source{Client: dialAll(r.t, r.ahead, r.behind)}, r.setup)
+		r.must(err)
+		return m
+	},
+}
+
 func TestRemoteReaderDoesNotGoBack(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	readers := map[string]func(remoteReader) *mirrors.Mirror{
-		"mirror": func(r remoteReader) *mirrors.Mirror { return r.mirror("pull", r.ahead, r.behind) },
-		"template": func(r remoteReader) *mirrors.Mirror {
-			settings := config.TemplateConfig{Source: filepath.Join(r.t.TempDir(), "template"), Destination: filepath.Join(r.dir, "t")}
-			text := `{{range ls "/certs"}}{{.Value}}{{end}}{{if keyExists "/certs/b"}}{{end}}`
-			r.must(os.WriteFile(settings.Source, []byte(text), 0o600))
-			m, err := mirrors.NewTemplate(&settings, settings.Destination, mirrors.Source{Client: dialAll(r.t, r.ahead, r.behind)}, r.setup)
-			r.must(err)
-			return m
-		},
-	}
 	ends := map[string]func(remoteReader){
 		"the first agent is back": func(r remoteReader) {
 			r.ahead.start()
@@ -107,7 +121,7 @@ func TestRemoteReaderDoesNotGoBack(t *testing.T) {
 			r.await("abc")
 		},
 	}
-	for kind, reader := range readers {
+	for kind, reader := range remoteReaders {
 		for name, end := range ends {
 			t.Run(kind+", "+name, func(t *testing.T) {
 				t.Parallel()
@@ -170,8 +184,7 @@ func TestRemoteMirrorUndoesAVoidDelete(t *testing.T) {
 	_, err := dialAll(t, r.ahead).WithKey(r.job, "").Delete(t.Context(), "/certs/b")
 	r.must(err)
 	r.await("a")
-	hosts := map[string]record.PublicKey{"web0": r.ahead.key, "web1": r.behind.key}
-	r.ahead.apply(r.ahead.network.Policy(2, hosts, fmt.Sprint("revoke ", record.KeyOf(r.job))))
+	r.ahead.apply(r.policy(2, fmt.Sprint("revoke ", record.KeyOf(r.job))))
 	r.await("ab")
 }
 
@@ -198,4 +211,76 @@ func TestRemoteMirrorCountsOnlyTheRemovalsOfFinishedRollouts(t *testing.T) {
 	expect("a")
 	r.ahead.stop()
 	expect("a")
+}
+
+// awaitLog waits until the mirror has logged a text.
+func (r remoteReader) awaitLog(want string) {
+	r.t.Helper()
+	eventually(r.t, "the log has "+want, func() bool {
+		text, _ := os.ReadFile(r.logFile)
+		return strings.Contains(string(text), want)
+	})
+}
+
+// policy returns a policy for both agents with further lines.
+func (r remoteReader) policy(serial int, lines ...string) []byte {
+	return r.ahead.network.Policy(serial, map[string]record.PublicKey{"web0": r.ahead.key, "web1": r.behind.key}, lines...)
+}
+
+func TestRemoteReaderKeepsRevokedValuesOut(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	refused := func(r remoteReader) {
+		r.awaitLog("lacks policy 2")
+		r.await("ab")
+	}
+	ends := map[string]func(r remoteReader, revocation []byte){
+		"the policy arrives": func(r remoteReader, revocation []byte) {
+			refused(r)
+			r.behind.apply(revocation)
+			r.behind.mustPut("/certs/d", "d")
+			r.await("abd")
+		},
+		"the first agent is back": func(r remoteReader, _ []byte) {
+			refused(r)
+			r.ahead.start()
+			r.ahead.mustPut("/certs/d", "d")
+			r.await("abd")
+		},
+		"no agent has the policy": func(r remoteReader, _ []byte) {
+			refused(r)
+			r.must(os.RemoveAll(filepath.Join(r.ahead.config.DataDir, "store")))
+			r.ahead.start()
+			r.await("aBC")
+		},
+		"a later policy allows the values": func(r remoteReader, _ []byte) {
+			r.behind.apply(r.policy(3, fmt.Sprint("identity job ", record.KeyOf(r.job)), "job / rw"))
+			r.await("aBC")
+		},
+	}
+	for kind, reader := range remoteReaders {
+		for name, end := range ends {
+			t.Run(kind+", "+name, func(t *testing.T) {
+				t.Parallel()
+				r := newConnectedReader(t)
+				for _, path := range []string{"/certs/b", "/certs/c"} { // only b has an earlier version to fall back to
+					_, err := dialAll(t, r.ahead).WithKey(r.job, "").Put(t.Context(), path, []byte(strings.ToUpper(filepath.Base(path))))
+					r.must(err)
+				}
+				eventually(t, "the second agent has both values", func() bool {
+					b, _ := r.behind.get("/certs/b")
+					c, _ := r.behind.get("/certs/c")
+					return b+c == "BC"
+				})
+				r.behind.cutOff()
+				r.run(reader(r))
+				r.await("aBC")
+				revocation := r.policy(2, fmt.Sprint("identity job ", record.KeyOf(r.job)))
+				r.ahead.apply(revocation)
+				r.await("ab")
+				r.ahead.stop()
+				end(r, revocation)
+			})
+		}
+	}
 }

@@ -22,7 +22,7 @@ import (
 //
 // To prevent that, failover remembers each delete that passes through it, and hides every value that is older than the delete of its
 // path. This file wraps the calls to the agent. failover_deletes.go remembers the deletes, and failover_review.go decides when a value
-// need not be hidden any more.
+// need not be hidden any more. failover_revoked.go refuses an agent that would bring a revoked value back.
 //
 // Several methods return mirror.ErrReset, which makes the mirror list all values again.
 type failover struct {
@@ -47,6 +47,10 @@ type failover struct {
 	inRollout map[string]bool
 	// lastMove is when failover last moved the client to an agent that has more of the deletes.
 	lastMove time.Time
+	// revoked has, by path, the last version that an agent has called revoked during this run.
+	revoked map[string]string
+	// revokedBy is the highest serial of a policy that has revoked one of them.
+	revokedBy uint64
 }
 
 // FailoverOptions are the options of WithFailover.
@@ -70,6 +74,7 @@ func WithFailover(s Source, o FailoverOptions) Source {
 	s.failover = &failover{
 		overHTTP: overHTTP{s.Client}, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), isPreview: o.IsPreview,
 		deletes: newDeleteLog(o.StateDir, o.Target), hidden: map[string]string{}, inRollout: map[string]bool{},
+		revoked: map[string]string{},
 	}
 	return s
 }
@@ -86,7 +91,11 @@ func (t *failover) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*a
 		t.askAboutRollouts(ctx)
 	}
 	var old []*apiv1.Entry
+	checkRevoked := t.revocationCheck(ctx)
 	cursor, err := t.overHTTP.Entries(ctx, r, func(e *apiv1.Entry) error {
+		if err := checkRevoked(e); err != nil {
+			return err
+		}
 		switch {
 		case !t.outdated(e):
 			return fn(e)
@@ -111,11 +120,18 @@ func (t *failover) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*a
 func (t *failover) Download(ctx context.Context, path, version string) (*apiv1.Entry, io.ReadCloser, error) {
 	t.start(ctx)
 	e, content, err := t.overHTTP.Download(ctx, path, version)
-	if err != nil || version != "" || !t.outdated(e) || len(t.hide(ctx, e)) > 0 {
+	if err != nil || version != "" {
 		return e, content, err
 	}
-	_ = content.Close() // it is only read
-	return nil, nil, api.Errorf(api.CodeNotFound, "%s was deleted on another agent", path)
+	err = t.revocationCheck(ctx)(e)
+	if err == nil && t.outdated(e) && len(t.hide(ctx, e)) == 0 {
+		err = api.Errorf(api.CodeNotFound, "%s was deleted on another agent", path)
+	}
+	if err != nil {
+		_ = content.Close() // it is only read
+		return nil, nil, err
+	}
+	return e, content, nil
 }
 
 // Known implements transport, and saves the deletes in the answers. Mirrors and templates make this call before they drop a value, so
@@ -130,6 +146,7 @@ func (t *failover) Known(ctx context.Context, versions []*apiv1.KnownRequest_Ver
 		t.noteRollout(versions[i].GetPath(), a.GetRollout() && a.GetDeleted() == nil)
 	}
 	t.save()
+	t.noteRevoked(ctx, versions, answers)
 	return answers, err
 }
 
@@ -175,7 +192,7 @@ func (t *failover) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*ap
 	err := t.overHTTP.Watch(ctx, r, func(e *apiv1.Event) error {
 		if e.GetType() == apiv1.EventType_EVENT_TYPE_DELETE {
 			t.noteDelete(e.GetEntry())
-		} else if t.outdated(e.GetEntry()) {
+		} else if t.outdated(e.GetEntry()) || t.wasRevoked(e.GetEntry()) {
 			return mirror.ErrReset
 		}
 		return fn(e)
