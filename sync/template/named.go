@@ -1,10 +1,15 @@
 package template
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
+	"text/scanner"
 	"text/template/parse"
+	"unicode"
 
 	"syncagent/internal/record"
 )
@@ -30,6 +35,36 @@ func literalCallAt(p *parse.PipeNode, i int) (literalCall, bool) {
 		return literalCall{}, false
 	}
 	return literalCall{function.Ident, text.Text}, true
+}
+
+// literalCallsIn finds the same calls in a template that cannot be parsed. It looks at the words of each action.
+func literalCallsIn(t Template) (calls []literalCall) {
+	for _, rest := range strings.Split(t.Text, cmp.Or(t.LeftDelim, "{{"))[1:] {
+		action, _, _ := strings.Cut(rest, cmp.Or(t.RightDelim, "}}"))
+		words := append(wordsOf(action), "")
+		for i, function := range words[:len(words)-1] {
+			text, err := strconv.Unquote(words[i+1])
+			if err != nil && i >= 2 && words[i-1] == "|" {
+				text, err = strconv.Unquote(words[i-2])
+			}
+			if err == nil {
+				calls = append(calls, literalCall{function, text})
+			}
+		}
+	}
+	return calls
+}
+
+// wordsOf returns the tokens of an action, without its comments. A field or variable is one word, so that .key is not taken for key.
+func wordsOf(action string) (words []string) {
+	var s scanner.Scanner
+	s.Init(strings.NewReader(action))
+	s.Error = func(*scanner.Scanner, string) {} // the parser has reported the syntax error
+	s.IsIdentRune = func(r rune, _ int) bool { return unicode.IsLetter(r) || strings.ContainsRune("0123456789_.$", r) }
+	for s.Scan() != scanner.EOF {
+		words = append(words, s.TokenText())
+	}
+	return words
 }
 
 // addNamed records the paths, lists and variables that some calls would read.

@@ -59,6 +59,30 @@ func TestTemplateThatNeverRenderedUsesWhatItNames(t *testing.T) {
 	}
 }
 
+func TestTemplateWithASyntaxErrorUsesWhatItNames(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		template   Template
+		text, want string
+	}{
+		{Template{}, `{{ range ls "web" }}{{ key "max" }}`, "/max /web"},
+		{Template{}, `{{ key "max" } {{- "b" | key -}}{{ "x" | keyOrDefault "c" }}`, "/b /c /max"},
+		{Template{}, "{{ key \"open }}{{ len (tree `web`) | tpyo }}", "/web"},
+		{Template{}, `key "a" {{/* key "b" */}}{{ eq .key "c" }}{{ eq $key "d" }}{{ key (print "e") }}{{ "key \"f\"" }}`, ""},
+		{Template{Functions: Confd, Prefix: "/app", LeftDelim: "[[", RightDelim: "]]"}, `{{ getv "/a" }}[[ getv "/max" ]][[ end ]]`, "/app/max"},
+	} {
+		r := newRestarted(t, false)
+		r.o.Template = c.template
+		r.edit(c.text)
+		r.store.write("/max", "2", "/other", "O")
+		s := NewSource(r.store, r.o)
+		_, _ = s.Render(t.Context())
+		if got := strings.Join(s.UsedPaths(), " "); got != c.want || s.latest().err == nil {
+			t.Errorf("%s uses %q after %v, want %q", c.text, got, s.latest().err, c.want)
+		}
+	}
+}
+
 func TestTextDoesNotUseWhatItOnlyNames(t *testing.T) {
 	t.Parallel()
 	r := newRestarted(t, false)

@@ -180,6 +180,7 @@ func (r *run) execute() ([]byte, error) {
 	}
 	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(builtins).Parse(r.t.Text)
 	if err != nil {
+		r.addNamed(literalCallsIn(r.t))
 		return nil, r.parseError(err)
 	}
 	r.parsed = parsed
