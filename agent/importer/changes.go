@@ -36,7 +36,7 @@ func (c Changes) Secret(change rollout.Change) bool {
 
 // ChangesFrom returns the changes of a rollout: it compares the files of a directory with the values below a prefix, as an import
 // does. If from is a file, prefix is its path, and the prefix above it is returned. A file that an import would leave out is an error,
-// because a partial change could do harm. Of the options, Delete, MakePrivate and DryRun count. The session needs no Writer.
+// because a partial change could do harm. Of the options, Delete, Yes, MakePrivate and DryRun count. The session needs no Writer.
 func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options) (Changes, error) {
 	remove := o.Delete
 	info, err := os.Stat(from)
@@ -56,7 +56,8 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 	}
 	defer files.Close() //nolint:errcheck // read only
 	s.Writer = &collector{}
-	i, err := New(s, prefix, Options{Delete: remove, MakePrivate: o.MakePrivate}, dir)
+	// A preview collects the changes as the real run does, but only warns of the wrong depth.
+	i, err := New(s, prefix, Options{Delete: remove, Yes: o.Yes || o.DryRun, MakePrivate: o.MakePrivate}, dir)
 	if err != nil {
 		return Changes{}, err
 	}

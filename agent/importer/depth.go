@@ -24,8 +24,8 @@ const withMillis = "2006-01-02T15:04:05.000Z07:00"
 // From one directory too high or too low, --delete replaces every path by a copy that no application reads. Mirrors do not hold
 // that, because they get as many files as they lose. Nor can an import refuse whenever all names change: many deploys do that.
 
-// refusesShift reports whether an input at the wrong depth is an error. A preview changes nothing, and a rollout can be taken back.
-func (i *Importer) refusesShift() bool { return !i.Yes && !i.DryRun && !i.collects }
+// refusesShift reports whether an input at the wrong depth is an error. A preview changes nothing.
+func (i *Importer) refusesShift() bool { return !i.Yes && !i.DryRun }
 
 // checkAhead refuses an invalid stream, an input at the wrong depth, or its modes, before anything is written. A pipe for which there is
 // no room is checked while it is imported, but still before anything is deleted.
@@ -91,6 +91,8 @@ func (i *Importer) checkGone(gone []string) error {
 	switch {
 	case err != nil:
 		return err
+	case s.isMistake() && i.refusesShift() && i.collects:
+		return batch.Unchanged(i.shiftError(*s, gone))
 	case s.isMistake() && i.refusesShift():
 		e := i.shiftError(*s, gone)
 		e.Message += "; nothing was deleted"

@@ -228,7 +228,7 @@ func (h *history) arguments(d *deploy) (args []string) {
 		if d.probe != nil {
 			args = append(args, "--probe", "simulated probe")
 		}
-		return slices.Concat(args, []string{"--from"}, h.release(d))
+		return slices.Concat(args, []string{"--from"}, h.release(d), []string{"-y"})
 	}
 	if args[0] == "put" && h.needsMode(first) {
 		args = append(args, "--mode", "default")

@@ -51,6 +51,7 @@ stored. If a host that took no part in the steps then refuses them, they stay, a
 	cli.DurationVar(f, &o.Hold, "hold", "wait for `D` after each step; the hosts must stay free of errors")
 	cli.DurationVar(f, &o.Timeout, "step-timeout", "time limit `D` for each step")
 	f.BoolVar(&o.input.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
+	f.BoolVarP(&o.input.Yes, "yes", "y", false, "with --delete, continue even if DIR seems to be at the wrong depth")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
 	writer.AddMakePrivateFlag(cmd, &o.input)
 	o.preview.AddFlags(cmd)
