@@ -68,6 +68,8 @@ var (
 		"A rollout cannot repair a value that only the stopped text of a template reads")
 	uncovered = stated("a later change has uncovered a stopped value",
 		"If it removes an override or flips a switch, another host can load the value behind it, although one has refused it")
+	releasedRest = stated("the repair of one host's file let the next host try its own file of the same write",
+		"Any repair also releases the other files of the stopped write")
 	expiredMeanwhile = stated("a value expired during the rollout that removes it",
 		"somebody may have written one of its paths in the meantime, or its value may have expired")
 	namedByRollout = stated("a rollout names a host on which it has not seen its change",

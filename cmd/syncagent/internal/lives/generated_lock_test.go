@@ -100,7 +100,7 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 		h.excuse(unbrokenLock)
 	case len(fresh) == 0 && h.failedResumedProbe(a, rivals):
 		h.excuse(resumedProbe)
-	case h.lostLease(a.app, a.restart.at, r.at):
+	case h.lostLease(a.app, a.restart, r.at):
 		h.excuse(expirySkipsCheck)
 	default:
 		h.breach("the lock", "%v follows no check that has passed under the lock", r)
@@ -197,9 +197,9 @@ func (h *history) wasForced(a *app, from, until time.Duration) bool {
 	return slices.ContainsFunc(h.forced, func(f forcing) bool { return f.app == a && from <= f.at && f.at <= until+tick })
 }
 
-// lostLease reports whether a value of a mirror has expired within a span of time.
-func (h *history) lostLease(a *app, from, until time.Duration) bool {
+// lostLease reports whether a value of a mirror has expired up to a time: after its last restart, or during the check before it.
+func (h *history) lostLease(a *app, last appRun, until time.Duration) bool {
 	return !a.isTemplate() && slices.ContainsFunc(h.words, func(w *word) bool {
-		return w.expires > 0 && a.uses(w.path) && from <= w.expires+tick && w.expires <= until+tick
+		return w.expires > 0 && a.uses(w.path) && (last.at <= w.expires+tick || last.has(w)) && w.expires <= until+tick
 	})
 }

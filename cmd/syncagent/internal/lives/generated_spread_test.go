@@ -114,6 +114,8 @@ func (h *history) judgeLoad(w *word, l load, earlier []load) {
 			h.excuse(uncovered)
 		case by != w.deploy && by.reachesBySteps(l.node) && h.hadYetToTake(canary, w.deploy): // it has not had the word from the rollout
 			h.excuse(uncovered)
+		case h.wasRepairedAlone(w, canary, l):
+			h.excuse(releasedRest)
 		case h.wasFailingBefore(w, canary) && !by.reachesBySteps(l.node):
 			h.excuse(canaryUnhealthy)
 		case h.cameBackAlone(w, canary, l):
@@ -230,6 +232,17 @@ func (h *history) replacedAt(w *word) time.Duration {
 		}
 	}
 	return forever
+}
+
+// wasRepairedAlone reports whether a canary has passed a repair of its own word of a batch before a load, by a write that left out the
+// file of that load.
+func (h *history) wasRepairedAlone(w *word, canary, second load) bool {
+	return w.batch != nil && slices.ContainsFunc(h.deploys[slices.Index(h.deploys, w.deploy)+1:], func(d *deploy) bool {
+		isRepaired := func(own *word) bool {
+			return canary.uses(own.path) && d.change[own.path] != nil && h.ranWith(canary.app, d.change[own.path], succeeded, second.at)
+		}
+		return slices.ContainsFunc(w.batch, isRepaired) && !slices.ContainsFunc(d.change.paths(), second.uses)
+	})
 }
 
 // wasUnreachable reports whether a host in waves could not ask its canary, and has waited for five minutes or for the next write.
