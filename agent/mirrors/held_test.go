@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -149,4 +150,34 @@ func TestReportOfHeldFilesIsAskedOnlyWithoutAList(t *testing.T) {
 	if with := len(m.holders()); without != 1 || with != 0 {
 		t.Errorf("%d are asked without a list, and %d with one", without, with)
 	}
+}
+
+// wantConfirmable requires that the name of the held files fits some number of reports.
+func (m *formerMember) wantConfirmable(want int) {
+	m.t.Helper()
+	if all, _ := m.namesakes("shop", true); len(all) != want {
+		m.t.Fatalf("the name fits %d reports, want %d", len(all), want)
+	}
+}
+
+// The follower sends no report while a confirmation waits for the lock of its state.
+func TestHeldFilesOfASlowFollowerCanBeConfirmed(t *testing.T) {
+	t.Parallel()
+	m := newFormerMember(t)
+	began := time.Now()
+	m.says(heldReport())
+	m.endSilent(began.Add(reportKept))
+	m.wantConfirmable(1)
+	m.endSilent(time.Now().Add(2 * reportKept))
+	m.wantConfirmable(0)
+}
+
+func TestRestartedFollowerReplacesItsReportOfHeldFiles(t *testing.T) {
+	t.Parallel()
+	m := newFormerMember(t)
+	m.says(heldReport())
+	again := heldReport()
+	again.Id = "after a crash"
+	m.says(again)
+	m.wantConfirmable(1)
 }

@@ -18,7 +18,7 @@ func (s *services) endSilent(now time.Time) {
 	defer s.mu.Unlock()
 	for id, one := range s.list {
 		kept := reportKept
-		if one.removed {
+		if one.removed && !one.reportsHeld() { // that process is meant to run, and may be as slow as any other
 			kept = removedKept
 		}
 		if one.gone.IsZero() && now.Sub(one.seen) > kept {
