@@ -11,9 +11,12 @@ import (
 	"time"
 )
 
-// patience is how long tests wait for a condition, on a machine that has much else to do. Commands that name no --timeout wait as long for
-// other hosts, and not for seconds.
+// patience is how long tests wait for a condition, on a machine that has much else to do.
 const patience = 90 * time.Second
+
+// commandTimeout is how long commands that name no --timeout wait for other hosts. It replaces all defaults, so it must not be shorter
+// than the longest one, that of `services apply`.
+const commandTimeout = 5 * time.Minute
 
 // betweenLooks is the pause between two looks at a condition. Each look starts several programs.
 const betweenLooks = 500 * time.Millisecond
@@ -179,7 +182,7 @@ func (h *host) harden() {
 // run runs a script as root on the host, and returns what it prints.
 func (h *host) run(script string) (string, error) {
 	cmd := exec.Command("nsenter", "--target="+h.init, "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd",
-		"env", "--ignore-environment", "--chdir=/root", "HOME=/root", "LANG=C.UTF-8", "SYNCAGENT_TIMEOUT="+patience.String(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+		"env", "--ignore-environment", "--chdir=/root", "HOME=/root", "LANG=C.UTF-8", "SYNCAGENT_TIMEOUT="+commandTimeout.String(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"bash", "-ec", h.login+script)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
