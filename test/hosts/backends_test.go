@@ -55,6 +55,8 @@ sed -i '/^backend web/,$d' /etc/haproxy/haproxy.cfg
 syncagent get /config/haproxy/arguments > /etc/default/haproxy
 systemctl restart haproxy
 `
+		// haproxy then gets the signals of the reload and of the restart together, as on a busy host, and does not stop.
+		starve = `kill -STOP "$(systemctl show --property=MainPID --value haproxy)"`
 	)
 	r.read(page,
 		addRules("@hosts /backends"),
@@ -66,6 +68,7 @@ systemctl restart haproxy
 			begins: "  templates:", then: onEach(threeHosts, "curl -sS localhost:8080 | grep 'Welcome to nginx'"),
 			adapt: func(block string) string {
 				r.run("web3", oneFile+splitFile)
+				r.run("web2", starve)
 				others, settings, _ := strings.Cut(block, "- name: haproxy\n")
 				settings = strings.Replace(settings, "on_change: ", "on_change: cat /etc/haproxy/haproxy.cfg >>/etc/haproxy/loaded; ", 1)
 				r.entries = append(r.entries, others+"- name: haproxy\n      hold: 3s\n"+settings)
