@@ -85,7 +85,7 @@ func (c *Conflict) Hint() string {
 	}
 	hint := fmt.Sprintf("`syncagent restore %s %s` brings it back; %s", shell.Quote(c.Path), shell.Quote(c.Other.String()), c.whereabouts())
 	if c.Exposed {
-		return "the lost edit was private, and the winner is public: if it is secret, run `chmod o-r` on its file. " + hint
+		return "the lost edit was private, and the winner was public: if its file is secret and still public, run `chmod o-r` on it. " + hint
 	}
 	return hint
 }

@@ -31,9 +31,11 @@ func (in *arrivals) open() *inbox {
 func (in *arrivals) take() map[string]Change {
 	in.lasting.Store(false)
 	in.urgent.Store(false)
-	in.rights.Store(false)
 	return in.box.Take()
 }
+
+// takeRights reports whether the policy has changed since the last call.
+func (in *arrivals) takeRights() bool { return in.rights.Swap(false) }
 
 // onlyExpiring reports whether changes have come, and all of them are about values with a TTL.
 func (in *arrivals) onlyExpiring() bool {

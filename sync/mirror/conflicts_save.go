@@ -49,7 +49,10 @@ func (r *rescuer) save(ctx context.Context, open []conflict.Conflict, files map[
 func (r *rescuer) saveVersion(ctx context.Context, c *conflict.Conflict) error {
 	loser := []plan.Item{{Path: r.desired.Relative(c.Path), Desired: plan.Desired{Version: c.Other}}}
 	if r.o.ConflictCopy != "" && c.Kind == conflict.EditToEdit {
-		_, err := r.fetcher.fetch(ctx, loser, func(_ plan.Item, f File, content io.Reader) error { return r.publishCopy(ctx, c, f, content) })
+		_, err := r.fetcher.fetch(ctx, loser, func(i plan.Item, f File, content io.Reader) error {
+			r.closeWinner(i.Path, f)
+			return r.publishCopy(ctx, c, f, content)
+		})
 		if c.Copy != "" || ctx.Err() != nil {
 			return err
 		}
@@ -57,7 +60,8 @@ func (r *rescuer) saveVersion(ctx context.Context, c *conflict.Conflict) error {
 			r.o.Log.Warn("a conflict copy cannot be published, the edit is kept on this host", "dir", r.o.Dir, "path", c.Path, "error", err)
 		}
 	}
-	_, err := r.fetcher.fetch(ctx, loser, func(_ plan.Item, f File, content io.Reader) error {
+	_, err := r.fetcher.fetch(ctx, loser, func(i plan.Item, f File, content io.Reader) error {
+		r.closeWinner(i.Path, f)
 		r.keep(c, content, r.o.desiredOf(f).Mode)
 		return nil
 	})

@@ -288,6 +288,11 @@ func (s *session) take() {
 	for p := range s.todo.found().retained { // the right to read them may be back
 		s.todo.mark(p)
 	}
+	if s.arrivals.takeRights() {
+		for p := range s.todo.found().held { // no change says that the author of a deleted value was revoked
+			s.todo.mark(p)
+		}
+	}
 	for _, c := range s.arrivals.take() {
 		s.delayer.took(c)
 		dirty := func(path string) { s.todo.markChanged(path, c.Version) }

@@ -273,6 +273,9 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	next := pl.inheritedAttrs(i)
 	i.Base.Kept = next.kept
 	i.Desired.Mode = next.modeFor(i.Desired)
+	if i.StaysClosed {
+		i.Desired.Mode = i.OnDisk.Mode
+	}
 	temp := layout.TempBeside(at)
 	f, b, err := pl.dir.top.Stage(temp, i.Desired, r)
 	if err != nil {
@@ -289,6 +292,10 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	limited := i.Desired.SourceMode != 0 && i.Desired.Mode != fs.FileMode(i.Desired.SourceMode) && !i.Desired.KeepsMode
 	if pl.o.publishes() || i.Desired.Mode&0o004 == 0 || limited {
 		b.Mode = i.Desired.Mode
+	}
+	if i.StaysClosed { // the next plan finds the chmod, and publishes it on top of this version
+		b.Mode |= 0o004
+		pl.settler.wait(i.Path, 0)
 	}
 	if pl.inPlace(i, b, onTrial) {
 		_ = f.Close() // it is removed

@@ -48,6 +48,9 @@ type edit struct {
 // never missing.
 func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 	pub.pauseFeedback(p)
+	if err := pub.keepClosed(ctx, p); err != nil {
+		return err
+	}
 	if err := pub.conflicts.noteRemovals(ctx, p); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"os"
 	"testing"
 	"time"
@@ -88,6 +89,36 @@ func TestLastFilesGoIfNobodyDeletedThem(t *testing.T) {
 		b.after(0, "ok a=2 b=2")
 		b.src.writeFor(Expired, del("/p/a"), del("/p/b"))
 		b.after(0, "ok")
+	})
+}
+
+func TestHeldFileGoesWhenItsAuthorIsRevoked(t *testing.T) {
+	for _, later := range []time.Duration{time.Second, 2 * time.Minute} {
+		t.Run(later.String(), func(t *testing.T) {
+			onEachKindOfMirror(t, func(b *deployBench) {
+				b.deleteAll(later)
+				b.src.revokeDeleted("/p/1.js")
+				b.after(0, "held page=1")
+				b.restart()
+				b.after(5*time.Minute, "held page=1")
+			})
+		})
+	}
+}
+
+func TestRevocationThatUncoversAnOldDeleteIsHeld(t *testing.T) {
+	onEachKindOfMirror(t, func(b *deployBench) {
+		b.stop()
+		b.src.write(del("/p/page"), del("/p/1.js"))
+		old := maps.Clone(b.src.deletes)
+		b.src.write(put("/p/page", "1"), put("/p/1.js", "x"))
+		b.restart()
+		b.after(0, "ok 1.js=x page=1")
+		b.stop()
+		b.src.writeFor(Revoked, del("/p/page"), del("/p/1.js"))
+		b.src.deletes = old
+		b.restart()
+		b.after(0, bothHeld)
 	})
 }
 

@@ -230,7 +230,7 @@ func (s *fakeSource) Watch(ctx context.Context, prefix, cursor string, fn func(C
 		}
 		n += len(news)
 		for _, c := range news {
-			if record.Covers(prefix, c.Path) && !s.blind {
+			if c.Rights || (record.Covers(prefix, c.Path) && !s.blind) {
 				if err := fn(c); err != nil {
 					return err
 				}
@@ -281,6 +281,23 @@ func (s *fakeSource) writeFor(cause Absence, ops ...op) {
 		s.causes[o.path] = cause
 	}
 	s.writeLocked(ops...)
+	for _, o := range ops {
+		if cause == Revoked { // it leaves no delete
+			delete(s.deletes, o.path)
+		}
+	}
+}
+
+// revokeDeleted revokes the author of the values that paths had before their deletes.
+func (s *fakeSource) revokeDeleted(paths ...string) {
+	s.writeFor(Revoked)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range paths {
+		s.causes[p] = Revoked
+	}
+	s.log = append(s.log, Change{Rights: true})
+	s.notifyAll()
 }
 
 // hide withdraws the right to read paths; show gives it back.

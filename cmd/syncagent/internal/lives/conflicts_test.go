@@ -90,7 +90,7 @@ func (w *writers) switchOff(d time.Duration) {
 	w.bob.start()
 }
 
-func TestChmodThatLeavesAValuePublicIsReported(t *testing.T) {
+func TestChmodThatLosesIsReportedAndSurvives(t *testing.T) {
 	withWriters(t, func(w *writers) {
 		w.do(w.ann, "put /app/closed 0")
 		w.agree(w.ann, w.bob)
@@ -101,6 +101,16 @@ func TestChmodThatLeavesAValuePublicIsReported(t *testing.T) {
 		if !regexp.MustCompile(`^conflict at /app/file: .*\n.*chmod o-r.*$`).MatchString(reports) {
 			w.t.Errorf("the reports are\n%s", reports)
 		}
+		for _, h := range w.hosts {
+			w.until(func() string {
+				info, err := os.Stat(filepath.Join(h.dir, "out", "file"))
+				if err != nil || info.Mode() != 0o640 {
+					return "the file of " + h.name + " is not private"
+				}
+				return ""
+			})
+		}
+		w.awaitFile("second", w.ann, w.bob)
 	})
 }
 

@@ -16,6 +16,13 @@ func (i *Item) Chmodded() bool {
 	return i.HasBase && i.OnDisk.SameAsBase && i.Base.Mode != 0 && i.OnDisk.Mode != i.Base.Mode
 }
 
+// LosesChmod reports whether the file was made private since it was last equal to the source, and the desired version would open it.
+func (i *Item) LosesChmod() bool {
+	wasPublic := i.HasBase && !i.Base.Adopted() && i.Base.Mode&othersRead != 0
+	isPrivate := i.OnDisk.Kind == Regular && i.OnDisk.Mode&othersRead == 0 && !i.OnDisk.Forced.Valid
+	return wasPublic && isPrivate && i.HasDesired && !i.Desired.Private()
+}
+
 // othersRead is the permission bit that a private file lacks.
 const othersRead = 0o004
 

@@ -130,10 +130,12 @@ type Item struct {
 	Expires          bool           // the value that is gone had a time to live
 	Expired          bool           // and that time is over
 	Revoked          bool           // the value is gone because its author was revoked
+	AlsoDeleted      bool           // it is Revoked, and an author who is still trusted has deleted it
 	RecentlyModified bool           // the file has just changed or is still open, so it is not pushed yet
 	Waited           time.Duration  // how long the local change has been settling
 	ChangedBy        record.Version // the change of the source that marked the path; zero: unknown
 	Closes           bool           // an operator agreed to narrow the mode that an earlier release gave the file
+	StaysClosed      bool           // the file was made private here, so the version that replaces it gets its mode
 	Looping          bool           // a command of the mirror would make the local edit again after its undo
 	Former           bool           // the directory's former prefix has left the file
 	NoGroupWrite     bool           // the file does not add its group's write bit to the mode of the value

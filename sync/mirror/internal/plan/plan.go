@@ -4,7 +4,8 @@
 // The package is pure: it reads no disk, source or clock, and never blocks. Its guarantees:
 //   - An ignored path is never written, removed, published or deleted, in any direction.
 //   - A file is removed only if it has a base, that is, if the mirror wrote, published or adopted it.
-//   - Too many removals at once are held, and so is the removal of all of several files. Values that expired are never held.
+//   - Too many removals at once are held, and so is the removal of all of several files. Values that expired are never held, nor are
+//     those that were both deleted and revoked.
 //   - The files of one write of the source stay together.
 //
 // Mode push reports a difference in the source and does not overwrite it: two hosts that push to one prefix would otherwise
@@ -162,6 +163,7 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 		removals, last = r.splitConfirmed(removals)
 		p.Emptied = append(p.Emptied, last...)
 	}
+	removals = append(removals, p.releaseDiscarded()...)
 	emptied := len(p.Forget) >= r.Owned && holdsLast
 	p.Forget = slices.DeleteFunc(p.Forget, func(i Item) bool {
 		tried := r.needsTrial(i) && !i.Base.Held && !emptied // to remove files by hand ends their hold
@@ -172,6 +174,20 @@ func Make(items iter.Seq[Item], r Rules) Plan {
 	})
 	p.sortRemovals(removals)
 	return p
+}
+
+// releaseDiscarded takes the files out of the holds whose values were both deleted and revoked: either may be a mistake, but the other
+// one confirms it. They have counted for the limits, so the other removals stay held.
+func (p *Plan) releaseDiscarded() (released []Item) {
+	release := func(i Item) bool {
+		if i.AlsoDeleted {
+			released = append(released, i)
+		}
+		return i.AlsoDeleted
+	}
+	p.Held = slices.DeleteFunc(p.Held, release)
+	p.Emptied = slices.DeleteFunc(p.Emptied, release)
+	return released
 }
 
 // holdsLast reports whether removals that leave no file are held. To delete the only file of a directory is as deliberate as to delete

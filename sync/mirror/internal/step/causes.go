@@ -71,6 +71,7 @@ func (s *Stepper) Explain(i *plan.Item) {
 	}
 	i.Expired = !i.HasDesired && c == Expired
 	i.Revoked = !i.HasDesired && c == Revoked
+	i.AlsoDeleted = i.Revoked && s.voidEnds[s.absolute(i.Path)].Deleted.Compare(i.Base.Version) > 0
 	i.Expires = i.Expired || !i.HasDesired && !i.Base.Expires.IsZero()
 }
 
@@ -109,6 +110,9 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 	if err == nil && s.o.Composer == nil {
 		err = s.noteRollouts(ctx, absences)
 	}
+	if err == nil {
+		err = s.findVoidEnds(ctx, versions, absences)
+	}
 	causes := make(map[string]Cause, len(absences))
 	for path, why := range absences {
 		causes[s.relative(path)] = why
@@ -119,6 +123,19 @@ func (s *Stepper) FindCauses(ctx context.Context, paths []string) error {
 		}
 	}
 	s.causes = causes
+	return err
+}
+
+// findVoidEnds asks which revoked versions have a delete. That must follow the question for the causes: an earlier answer could name
+// a delete that the same revocation has voided.
+func (s *Stepper) findVoidEnds(ctx context.Context, versions map[string]record.Version, absences map[string]Cause) (err error) {
+	revoked := map[string]record.Version{}
+	for path, why := range absences {
+		if why == Revoked {
+			revoked[path] = versions[path]
+		}
+	}
+	s.voidEnds, err = s.o.Dir.Lifetimes(ctx, revoked)
 	return err
 }
 

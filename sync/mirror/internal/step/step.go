@@ -119,6 +119,7 @@ type Stepper struct {
 	probed     time.Time           // see noteProbe
 	failedLast bool                // the same
 	causes     map[string]Cause    // of the last plan, by path
+	voidEnds   map[string]Lifetime // of its revoked versions, by path in the source
 	lifetimes  map[string]Lifetime // of the last plan, by the source's paths
 	confirmed  layout.Set          // removals that an operator agreed to before this pass
 	plan       planFacts           // of the last plan
