@@ -60,6 +60,7 @@ func versionInFiles(view *staging.View, path string) record.Version {
 
 // skippedBy returns the versions that a change has replaced before the mirror had them. Their writes are still incomplete on this host: if
 // a stopped site is replaced by another typo, its key must go on waiting. Values with a TTL are left out, for most of them are renewals.
+// A mirror without a file lacks nothing up to the last delete of the path.
 func skippedBy(store staging.Store, change []mirror.Planned) (skipped []mirror.Planned, err error) {
 	snap, err := store.Snapshot()
 	if err != nil {
@@ -67,9 +68,12 @@ func skippedBy(store staging.Store, change []mirror.Planned) (skipped []mirror.P
 	}
 	defer snap.Close()
 	for _, p := range change {
-		history, _ := snap.History(p.Path, false) // a damaged history must not hold the change
+		history, _ := snap.History(p.Path, false) // the newest first; a damaged history must not hold the change
 		for _, item := range history {
 			between := item.Version.Compare(p.Had) > 0 && item.Version.Compare(p.Version) < 0
+			if between && item.Deleted && p.Had.IsZero() {
+				break
+			}
 			if between && item.Expires.IsZero() {
 				skipped = append(skipped, mirror.Planned{Path: p.Path, Version: item.Version, Had: p.Had})
 			}
