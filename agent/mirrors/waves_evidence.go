@@ -365,12 +365,28 @@ func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progre
 	case v.Failure == progress.FailureCutShort: // this is the first verdict on the part that took the service down
 		v.Failure = progress.FailureCommand
 	}
-	// Other hosts may go past the other kinds of failure, so these must not hide the failed command of another mirror.
-	if e.refuser != nil && e.refusal.Grounds == progress.FailureCommand && v.Failure != progress.FailureCommand {
-		return true
+	refusal := wave.Answer{Kind: wave.Refused, Fault: v.Why, Path: p.Path, Grounds: v.Failure}
+	if !outranks(e.refusal, refusal) {
+		e.refuser, e.refusal = m, refusal
 	}
-	e.refuser, e.refusal = m, wave.Answer{Kind: wave.Refused, Fault: v.Why, Path: p.Path, Grounds: v.Failure}
 	return true
+}
+
+// outranks reports whether a is a refusal that stops other hosts more surely than the answer b. A host answers with its strongest one:
+// all hosts go past an unclear refusal after some seconds, those of the same lock past a failed check, and none past a failed command.
+func outranks(a, b wave.Answer) bool {
+	rank := func(of wave.Answer) int {
+		switch {
+		case of.Kind != wave.Refused:
+			return 0
+		case of.Grounds == progress.FailureUnclear:
+			return 1
+		case of.Grounds == progress.FailureCheck:
+			return 2
+		}
+		return 3
+	}
+	return rank(a) > rank(b)
 }
 
 // addEarlierRefusal notes that a mirror waits with later writes, and that its commands have refused a part of the change. If these writes

@@ -134,7 +134,7 @@ func together(a, b wave.Answer) wave.Answer {
 	weight := func(of wave.Answer) int {
 		return slices.Index([]wave.Kind{wave.NotParticipating, wave.Healthy, wave.Waits, wave.Tries, wave.Refused}, of.Kind)
 	}
-	if weight(a) > weight(b) {
+	if weight(a) > weight(b) || outranks(a, b) {
 		a, b = b, a
 	}
 	return withPage(a, b)

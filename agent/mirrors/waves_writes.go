@@ -311,7 +311,7 @@ func (s *state) reachedBy(now map[string]record.Version) (reached []progress.Pat
 // files for the change.
 func withOtherParts(own, other wave.Answer, mirrors []state) wave.Answer {
 	switch {
-	case own.Kind == wave.Refused:
+	case own.Kind == wave.Refused && !outranks(other, own):
 	case other.Kind == wave.Refused, own.Kind == wave.Healthy && other.Obstacle.Refused:
 		other.Partial = own.Partial
 		return other
