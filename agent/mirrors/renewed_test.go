@@ -461,12 +461,13 @@ func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
 		time.Sleep(claimKept)
 		w.wantNoKeys("while the service is down")
 		h.stop()
+		h.serviceOff = true
 		h.start()
-		h.stopService()
 		time.Sleep(simSettle / 2)
 		w.wantNoKeys("after a restart of the agent")
 		w.wantStatus(h, h.state(), heldByAbsent)
 		h.stop()
+		h.serviceOff = false
 		h.start()
 		time.Sleep(simSettle / 2)
 		w.wantNoKeys("when the service is back")
@@ -474,6 +475,23 @@ func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
 		if h.keys() == "" {
 			w.t.Error("the repair has not released the key:", h)
 		}
+	}, hostKind{check: true, service: true, second: true})
+}
+
+// The service has seen a second typo, but ends before its gate learns that this is no repair.
+func TestG14_ServiceThatEndsDuringTheNextWaitKeepsTheRestOfAWriteHeld(t *testing.T) {
+	testkit.Slow(t)
+	withHosts(t, func(w *world) {
+		h := w.hosts[1]
+		w.stopBadSite()
+		w.spanningChangeOf("bad")
+		time.Sleep(simSettle)
+		typo := write(w.t, w.store, putOp("site", "bad-again"))
+		w.until(func() bool { return h.running().services.states(nil)[0].gate.queued["/app/site"] == typo })
+		h.stopService()
+		time.Sleep(claimKept + simSettle/2)
+		w.wantNoKeys("while the service is down")
+		w.wantStatus(h, h.state(), heldByAbsent)
 	}, hostKind{check: true, service: true, second: true})
 }
 

@@ -143,6 +143,19 @@ func (one *Mirror) state() state {
 	return s
 }
 
+// stateAndWaiting returns the state of the mirror, and the changes that waited at its two gates at that moment. If the first pass ended
+// between the two readings, a mirror would seem to have compared its files and to lack nothing, which ends its claims.
+func (one *Mirror) stateAndWaiting() (now state, change, aside []mirror.Planned) {
+	for {
+		change, aside = one.Waiting(), one.WaitingAside()
+		now = one.state()
+		missed := len(change) == 0 && len(one.Waiting()) > 0 || len(aside) == 0 && len(one.WaitingAside()) > 0
+		if !missed {
+			return now, change, aside
+		}
+	}
+}
+
 // addGate adds the gate of the mirror, which may be nil.
 func (s *state) addGate(g *waveGate) {
 	s.gate = g.snapshot()

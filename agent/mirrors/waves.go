@@ -124,6 +124,8 @@ type lookState struct {
 	// waitsSince is when the present wait began. Later writes do not restart it. It is zero from a look that finds the gate idle,
 	// stopped or open, until a look begins with another change.
 	waitsSince time.Time
+	// turnSince is since when it has been this host's turn while another gate waits for other hosts; see awaitsLook. Else it is zero.
+	turnSince time.Time
 	// turnWasUnused says that it was this host's turn at the last look, but another gate stopped the change.
 	turnWasUnused bool
 	// reviewedAt is when a second gate last asked whether its suspended values have passed. It stays zero in a first gate.

@@ -27,8 +27,8 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	}
 	lock := lockGate{one: one}
 	for ctx.Err() == nil {
-		change, aside, lockChanged := one.Waiting(), one.WaitingAside(), one.ownLock.Changes()
-		now := one.state()
+		lockChanged := one.ownLock.Changes()
+		now, change, aside := one.stateAndWaiting()
 		now.lacksLock = lock.lacks(change, aside)
 		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered()}
 		g.note(&now)

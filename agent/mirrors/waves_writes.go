@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -33,7 +34,20 @@ type claim struct {
 	ready  bool         // its waves would let them through
 	held   string       // why it will not, without names of files; empty: it waits or is ready
 	by     wave.Blocker // with held: see suspendedValue.By
+	asked  time.Time    // when the look began that made it wait for another host; zero: it waits for none
 	at     time.Time
+
+	// undecided are those of the writes that the gate had stopped before its present wait. A later change that waits may be no repair,
+	// and the mirror may end before the gate finds out.
+	undecided writeSet
+}
+
+// stopped returns the writes that stay held if the claim is not repeated.
+func (c claim) stopped() writeSet {
+	if c.held != "" {
+		return c.writes
+	}
+	return c.undecided
 }
 
 // writeSet has writes by their names. Nobody changes it.
@@ -70,6 +84,10 @@ func (all *claims) set(gate string, c claim) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	c.at = time.Now()
+	if !c.ready && c.held == "" {
+		c.undecided = maps.Clone(all.byGate[gate].stopped())
+		maps.DeleteFunc(c.undecided, func(write string, _ bool) bool { return !c.writes[write] })
+	}
 	all.byGate[gate] = c
 }
 
@@ -107,21 +125,21 @@ func (all *claims) stops(p mirror.Planned) bool {
 	return false
 }
 
-// expire ends the claims that count no more, given the states of all mirrors. It returns the writes of those that are held, by gate.
+// expire ends the claims that count no more, given the states of all mirrors. It returns the writes that are stopped, by gate.
 func (all *claims) expire(mirrors []state) (held map[string]writeSet) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	held = map[string]writeSet{}
 	for gate, c := range all.byGate {
 		known := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate != nil && m.gate.dir == mirrorOf(gate) })
-		silent := time.Since(c.at) > claimKept
+		silent, stopped := time.Since(c.at) > claimKept, c.stopped()
 		switch {
-		case len(c.writes) == 0, !known, silent && c.held == "":
+		case len(c.writes) == 0, !known, silent && len(stopped) == 0:
 			delete(all.byGate, gate)
-		case c.held != "":
-			held[gate] = c.writes
+		case len(stopped) > 0:
+			held[gate] = stopped
 			if silent {
-				all.byGate[gate] = claim{writes: c.writes, held: heldByAbsent}
+				all.byGate[gate] = claim{writes: stopped, held: heldByAbsent}
 			}
 		}
 	}
@@ -223,26 +241,40 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 	}
 }
 
-// withOtherGates returns the decision about a change, given the gate's own and its verdict. The first host waits for no other gate that
-// only waits: the turns of both may depend on this one. Lacks has the change, and the versions that it skips.
+// withOtherGates returns the decision about a change, given the gate's own and its verdict. The first host waits only for one more look of
+// a gate that waits: the turns of both may depend on this one. Lacks has the change, and the versions that it skips.
 func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
 	mine := claim{writes: writesOf(lacks), ready: v.Take}
 	if v.Held {
 		mine.held, mine.by = own.brief, own.stoppedBy
+	} else if !v.Take && v.Step > 0 {
+		mine.asked = own.at
 	}
 	g.claims.set(g.dir, mine)
 	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks))
+	outdated := g.awaitsLook(v, other)
 	switch {
 	case !blocked, v.Held:
 		return own
 	case other.held != "" && !g.mayRepair(other, lacks[0]):
 		own.brief, own.stoppedBy, own.unused = other.held, other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
-	case v.Take && (v.Step > 1 || other.held != ""):
+	case v.Take && (v.Step > 1 || other.held != "" || outdated):
 		own.brief = progress.WaitOtherMirror.String()
 		own.Turn = mirror.Turn{Why: own.brief}
 	}
 	return own
+}
+
+// awaitsLook reports whether a gate whose turn has come must let the gate of another claim ask once more. The turn may have come because
+// an earlier host has just refused the other part of the write, and so leaves out this one. Only the other gate can learn that.
+func (g *waveGate) awaitsLook(v wave.Verdict, other claim) bool {
+	if !v.Take || other.asked.IsZero() {
+		g.turnSince = time.Time{}
+		return false
+	}
+	g.turnSince = cmp.Or(g.turnSince, time.Now())
+	return !other.asked.After(g.turnSince) && time.Since(g.turnSince) < heldLook
 }
 
 // mayRepair reports whether a change may end a held claim that knows nothing of its newest write. The other gate learns that only

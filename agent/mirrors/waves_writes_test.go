@@ -1,0 +1,30 @@
+package mirrors
+
+import (
+	"testing"
+	"time"
+
+	"syncagent/sync/mirror"
+	"syncagent/sync/wave"
+)
+
+// The host before this one has refused the site a moment ago, and so takes no part in the waves of the key.
+func TestG14_FirstTurnOfAKeyWaitsForOneMoreLookAtItsSite(t *testing.T) {
+	t.Parallel()
+	for name, next := range map[string]wave.Verdict{"stopped": {Step: 1, Held: true}, "still waits": {Step: 1}} {
+		a := newAsked(t)
+		host, settings := &waves{memory: a.memory, claims: a.gate.claims}, waveSettings{Steps: a.gate.Steps}
+		key, site := host.newGate("/key", settings), host.newGate("/site", settings)
+		takesKey := func() bool {
+			return key.withOtherGates(decision{Turn: mirror.Turn{Take: true}}, wave.Verdict{Take: true, Step: 1}, a.change).Take
+		}
+		site.withOtherGates(decision{at: a.now}, wave.Verdict{Step: 1}, a.change)
+		if takesKey() {
+			t.Errorf("%s: the key goes live by what the site's gate knew before its turn", name)
+		}
+		site.withOtherGates(decision{at: time.Now().Add(time.Second), brief: name}, next, a.change)
+		if takesKey() == next.Held {
+			t.Errorf("%s: after the next look the key goes live: %t", name, next.Held)
+		}
+	}
+}
