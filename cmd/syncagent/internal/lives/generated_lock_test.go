@@ -154,7 +154,7 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 		switch {
 		case len(fresh) == 0 || len(other.fresh) == 0:
 			h.seen.add("no law applies", "a restart during a probe, where no new word shows the write")
-		case slices.ContainsFunc(fresh, isOfSameWrite):
+		case slices.ContainsFunc(slices.Concat(fresh, changed), isOfSameWrite):
 			h.seen.add("judged", "restarts during a probe, for the same write")
 		case isFailing:
 			h.excuse(repairDuringProbe)
