@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -356,4 +357,12 @@ func (h *history) confirmRemovals() {
 func (h *history) confirm(a *app) {
 	h.forced = append(h.forced, forcing{a, h.book.now()})
 	h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "-y"))
+}
+
+// confirmEverywhere forces the stopped change of an application on all hosts. Forced on its own host alone, it stays stopped for the others.
+func (h *history) confirmEverywhere(a *app) {
+	for _, other := range those(h.apps(), func(other *app) bool { return !maps.Equal(other.files(), other.wants(h.stock)) }) {
+		h.forced = append(h.forced, forcing{other, h.book.now()})
+	}
+	h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "--all-hosts", "-y"))
 }

@@ -207,7 +207,7 @@ func (h *history) rewriteIfBlamed() {
 		}
 		if h.blamers[a] > h.opened && h.isDisturbed(own[tried]) {
 			h.excuse(shortHold)
-			h.confirm(a)
+			h.confirmEverywhere(a)
 			continue
 		}
 		for _, p := range those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName }) {
