@@ -250,12 +250,22 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 	}
 	a.placer.clearNext() // no command may find a file twice, or with a second hard link
 	if err := a.pruner.prune(ctx); err != nil {
-		return err
+		return errors.Join(err, a.takeBackIfStopped(ctx))
 	}
 	if err := a.endMove(ctx, p); err != nil {
-		return err
+		return errors.Join(err, a.takeBackIfStopped(ctx))
 	}
 	return a.rollback.conclude(ctx)
+}
+
+// takeBackIfStopped takes back a change whose check in place the end of ctx has interrupted. The next session would do that too, but a
+// service that is removed has none, and an application may start before it.
+func (a *applier) takeBackIfStopped(ctx context.Context) error {
+	now := a.j.Summary()
+	if ctx.Err() == nil || len(now.Undo) == 0 || now.UndoLive {
+		return nil
+	}
+	return a.restorer.takeBack(now.Undo)
 }
 
 // swap makes the change visible as a new generation.

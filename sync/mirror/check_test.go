@@ -128,6 +128,29 @@ func TestCheckInPlaceThatACrashCutOffHasNotPassed(t *testing.T) {
 		b.mustOnce()
 		b.src.write(put("/p/a", "2"))
 		b.opt.Check, b.opt.CheckInPlace = []string{"false"}, true
+		m := b.mirror()
+		m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result { panic("crash") }
+		func() {
+			defer func() { _ = recover() }()
+			t.Errorf("no crash: %v", m.Once(t.Context()))
+		}()
+		b.expectShown("a=2")
+		if err := b.once(); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("%s: %v", swap, err)
+		}
+		b.expectShown("a=1")
+	}
+}
+
+func TestMirrorThatStopsDuringACheckInPlaceTakesTheChangeBack(t *testing.T) {
+	t.Parallel()
+	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
+		b := newBench(t)
+		b.opt.Swap = swap
+		b.src.write(put("/p/a", "1"), put("/p/b", "1"))
+		b.mustOnce()
+		b.src.write(put("/p/a", "2"), del("/p/b"), put("/p/c", "2"))
+		b.opt.Check, b.opt.CheckInPlace = []string{"true"}, true
 		ctx, cancel := context.WithCancel(t.Context())
 		m := b.mirror()
 		m.run = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
@@ -137,10 +160,9 @@ func TestCheckInPlaceThatACrashCutOffHasNotPassed(t *testing.T) {
 		if err := m.Once(ctx); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
-		if err := b.once(); !errors.Is(err, ErrIncomplete) {
-			t.Errorf("%s: %v", swap, err)
-		}
-		b.expectShown("a=1")
+		b.expectShown("a=1 b=1")
+		b.mustOnce() // nothing was refused
+		b.expectShown("a=2 c=2")
 	}
 }
 
