@@ -62,7 +62,7 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
   templates:
     - {name: token, source: /t/token, from_store: true, destination: 'OUT/token', strict_expiry: true}
     - {name: password, source: /t/password, from_store: true, destination: 'OUT/password', check_in_place: true,
-       check: 'if grep -q refused $HOME/out/password; then touch $HOME/refused; false; fi'}
+       check: 'if grep -q refused $HOME/out/password; then if test -e $HOME/hang; then touch $HOME/hangs; sleep 25; fi; touch $HOME/refused; false; fi'}
 `, "OUT", f.top+"/{self}/out")), 0o600))
 	f.do("services", "apply", f.top+"/services.yaml", "--wait", "all")
 	awaitFiles("open", "password", "secrets", "token", "open/common", "secrets/common", "secrets/only0", "secrets/ttl0")
@@ -82,6 +82,14 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
 		_, unchecked := os.Stat(b.dir + "/refused")
 		if text, _ := os.ReadFile(b.dir + "/out/password"); unchecked != nil || string(text) == "refused" {
 			return "the edit has not been taken back"
+		}
+		return ""
+	})
+	// The service ends during a retry, when the refused text is in place again.
+	must(t, os.WriteFile(b.dir+"/hang", nil, 0o600))
+	f.eventually(func() string {
+		if _, err := os.Stat(b.dir + "/hangs"); err != nil {
+			return "the check has not run again"
 		}
 		return ""
 	})
