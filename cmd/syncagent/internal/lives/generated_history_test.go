@@ -1,7 +1,6 @@
 package lives
 
 import (
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -28,6 +27,7 @@ type history struct {
 
 	rewritten time.Duration          // when values that were wrongly blamed were last written again
 	blamers   map[*app]time.Duration // when that was last done for each application
+	overruled time.Duration          // when such values were last forced
 	rests     bool                   // nothing has been deployed since the fleet came to rest
 
 	lockJudged int // so many runs
@@ -359,10 +359,17 @@ func (h *history) confirm(a *app) {
 	h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "-y"))
 }
 
-// confirmEverywhere forces the stopped change of an application on all hosts. Forced on its own host alone, it stays stopped for the others.
-func (h *history) confirmEverywhere(a *app) {
-	for _, other := range those(h.apps(), func(other *app) bool { return !maps.Equal(other.files(), other.wants(h.stock)) }) {
-		h.forced = append(h.forced, forcing{other, h.book.now()})
+// confirmOnNextHost goes on after a good change was forced on the host that had refused it. That skips its tests, so the change stays
+// stopped for the others, and these hosts may not write the marker of --all-hosts.
+func (h *history) confirmOnNextHost() {
+	if h.overruled <= h.opened || len(h.book.since(h.book.now()-time.Minute)) > 0 {
+		return
 	}
-	h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "--all-hosts", "-y"))
+	for _, a := range h.apps() {
+		if slices.Contains(a.node.condition().Mirrors, mirrorState{a.target(), "held"}) {
+			h.excuse(shortHold)
+			h.confirm(a)
+			return
+		}
+	}
 }

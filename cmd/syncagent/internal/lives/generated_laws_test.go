@@ -121,6 +121,7 @@ func (h *history) requireProgress() {
 	objection := func() string {
 		h.confirmRemovals()
 		h.rewriteIfBlamed()
+		h.confirmOnNextHost()
 		return h.unfinished()
 	}
 	confirmed := len(h.forced)
@@ -207,7 +208,8 @@ func (h *history) rewriteIfBlamed() {
 		}
 		if h.blamers[a] > h.opened && h.isDisturbed(own[tried]) {
 			h.excuse(shortHold)
-			h.confirmEverywhere(a)
+			h.overruled = h.book.now()
+			h.confirm(a)
 			continue
 		}
 		for _, p := range those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName }) {
