@@ -58,7 +58,7 @@ func (h *history) requireLock() {
 	h.lockJudged = len(runs)
 }
 
-// noteProbe ends the time in which an application is down. New files are probed for the hold, and others until the probe passes.
+// noteProbe ends the time in which an application is down. New files are probed for the hold, and others, or forced ones, until the probe passes.
 func (a *lockedApp) noteProbe(r appRun) {
 	if a.down {
 		a.upAt = r.at
@@ -71,7 +71,7 @@ func (a *lockedApp) noteProbe(r appRun) {
 	}
 	a.wellAt = min(a.wellAt, r.at)
 	isTested := slices.ContainsFunc(a.fresh, func(w *word) bool { return w.expires == 0 })
-	a.down = a.down && isTested && r.at+jitter < a.wellAt+a.hold
+	a.down = a.down && isTested && !a.forced && r.at+jitter < a.wellAt+a.hold
 }
 
 // freshWords returns the words of deploys that one of some runs has loaded, and no earlier restart of its application.
