@@ -48,7 +48,7 @@ func (r *rescuer) closeWinner(rel string, loser File) {
 	if mode == file.Mode().Perm() {
 		return
 	}
-	if err := r.dir.files().Chmod(rel, mode); err != nil { // the report says what to type
+	if err := r.dir.files().ChmodObserved(rel, file, mode); err != nil { // the report says what to type
 		r.o.Log.Warn("a private version has lost a conflict, and the file cannot be made private", "dir", r.o.Dir, "path", loser.Path, "error", err)
 		return
 	}

@@ -2,12 +2,16 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
 	"syncagent/internal/conflict"
+	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/tree"
 )
 
 // expectSettled checks the mode of the file a and of its value, and that another run writes nothing.
@@ -49,6 +53,49 @@ func TestUnpublishedChmodSurvivesAnIncomingVersion(t *testing.T) {
 		b.push()
 		b.expectSettled(name, c.remote, 0o640, 0o640)
 	}
+}
+
+func TestRunEndsIfAClosedFileCannotBeReplaced(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.src.write(put("/p/a", "1"))
+	b.push()
+	b.withMode("a", "1", 0o640)
+	must(t, os.Chtimes(b.path("a"), time.Time{}, time.Now().Add(-time.Minute)))
+	b.src.write(put("/p/a", "2"))
+	m, tries := b.twoWay(), 0
+	m.disk = refusingDisk{refuses: func(op, _ string) error {
+		if op != "exchange" {
+			return nil
+		}
+		tries++
+		if tries > 10 { // so the test ends in any case
+			return nil
+		}
+		return syscall.EPERM
+	}}
+	if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
+		t.Errorf("the run ends with %v after %d tries", err, tries)
+	}
+	b.push()
+	b.expectSettled("later", "2", 0o640, 0o640)
+}
+
+func TestChmodOfAWinnerFollowsNoLinkThatHasTakenItsName(t *testing.T) {
+	t.Parallel()
+	b := pushBench(t, ModeBoth)
+	b.withMode("a", "public", 0o644)
+	b.withMode("key", "secret", 0o600)
+	root, err := fsys.OS{}.OpenDir(b.dir)
+	must(t, err)
+	files := tree.Of(root)
+	defer files.Close()
+	seen, err := files.Lstat("a")
+	must(t, errors.Join(err, os.Remove(b.path("a")), os.Symlink("key", b.path("a"))))
+	if err := files.ChmodObserved("a", seen, 0o640); !errors.Is(err, tree.ErrChanged) {
+		t.Errorf("chmod: %v", err)
+	}
+	b.expectMode("afterwards", "key", 0o600)
 }
 
 func TestChmodThatChangedNoValueDoesNotUndoItsOpening(t *testing.T) {

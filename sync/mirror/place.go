@@ -115,6 +115,11 @@ func (pl *placer) place(files []staged) error {
 		}
 		fault.Point("mirror.in-place")
 	}
+	for _, f := range files {
+		if f.item.StaysClosed && !slices.Contains(o.Failed, f.item.Path) { // the next plan publishes its mode
+			pl.settler.wait(f.item.Path, 0)
+		}
+	}
 	allRenamed := renames && len(o.Failed) == 0
 	plainPull := !pl.o.publishes() && !pl.o.allOrNothing()
 	if allRenamed && plainPull {
@@ -295,7 +300,6 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	}
 	if i.StaysClosed { // the next plan finds the chmod, and publishes it on top of this version
 		b.Mode |= 0o004
-		pl.settler.wait(i.Path, 0)
 	}
 	if pl.inPlace(i, b, onTrial) {
 		_ = f.Close() // it is removed

@@ -58,6 +58,14 @@ func (f refusingFolder) Rename(name string, to fsys.Dir, as string) error {
 	return f.Dir.Rename(name, in.Dir, as)
 }
 
+func (f refusingFolder) Exchange(name string, to fsys.Dir, as string) error {
+	in := to.(refusingFolder)
+	if err := f.disk.refuses("exchange", filepath.Join(in.path, as)); err != nil {
+		return err
+	}
+	return f.Dir.Exchange(name, in.Dir, as)
+}
+
 func (f refusingFolder) Link(name string, to fsys.Dir, as string) error {
 	in := to.(refusingFolder)
 	if err := f.disk.refuses("link", filepath.Join(in.path, as)); err != nil {

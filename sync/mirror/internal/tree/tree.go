@@ -410,6 +410,22 @@ func (t *Tree) Chmod(rel string, mode fs.FileMode) error {
 	return errors.Join(f.Chmod(mode), f.Close())
 }
 
+// ChmodObserved sets the mode of the file that Lstat has returned for a path. It returns ErrChanged if the path now leads to another one.
+func (t *Tree) ChmodObserved(rel string, seen fs.FileInfo, mode fs.FileMode) error {
+	f, err := t.OpenFile(rel)
+	if err != nil {
+		return err
+	}
+	opened, err := f.Stat()
+	if err == nil && !fsys.SameFile(seen, opened) {
+		err = ErrChanged
+	}
+	if err == nil {
+		err = f.Chmod(mode)
+	}
+	return errors.Join(err, f.Close())
+}
+
 // Read returns a regular file's content if its fingerprint is and stays the same.
 func (t *Tree) Read(rel string, before plan.Fingerprint) ([]byte, error) {
 	f, err := t.OpenUnchanged(rel, before)
