@@ -123,7 +123,9 @@ func (g *waveGate) begin(change string, awaited []mirror.Planned) {
 	g.asked.values = awaited
 	g.asked.since = time.Now()
 	g.asked.passes = passes{}
-	g.waitsSince = cmp.Or(g.waitsSince, g.asked.since)
+	if g.waitsSince.IsZero() {
+		g.waitsSince, g.turnSince = g.asked.since, time.Time{}
+	}
 }
 
 // askOthers has the turn ask other hosts about a change, and returns its verdict. If the change may be divided, passed is the largest

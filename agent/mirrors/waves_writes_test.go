@@ -28,3 +28,16 @@ func TestG14_FirstTurnOfAKeyWaitsForOneMoreLookAtItsSite(t *testing.T) {
 		}
 	}
 }
+
+func TestG14_TurnForAnEarlierWriteSparesNoLook(t *testing.T) {
+	t.Parallel()
+	a := newAsked(t)
+	host, settings := &waves{memory: a.memory, claims: a.gate.claims}, waveSettings{Steps: a.gate.Steps}
+	key, site := host.newGate("/key", settings), host.newGate("/site", settings)
+	key.turn, key.turnSince = &wave.Turn{}, a.now.Add(-time.Hour)
+	key.begin("next", a.change)
+	site.withOtherGates(decision{at: a.now}, wave.Verdict{Step: 1}, a.change)
+	if key.withOtherGates(decision{Turn: mirror.Turn{Take: true}}, wave.Verdict{Take: true, Step: 1}, a.change).Take {
+		t.Error("the key goes live by what the site's gate knew before its turn")
+	}
+}
