@@ -162,11 +162,18 @@ func (g *waveGate) lockState() lockState {
 // canary. And without waves of its own, a mirror leaves the hosts that do not answer to the lock, which never gives one up.
 func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict {
 	hasNoLock := lock.prefix == "" && !lock.anyLock && !g.LockOnly
-	if hasNoLock || v.Take || time.Since(g.asked.since) < firstAfter {
+	if hasNoLock || v.Take {
 		return v
 	}
 	repairs := !v.Held && g.locks.HoldsAndFails(lock.prefix, lock.anyLock)
-	if repairs || (g.LockOnly && !v.Obstacle.Refused) {
+	skipsWait := repairs || (g.LockOnly && !v.Obstacle.Refused)
+	if left := firstAfter - time.Since(g.asked.since); left > 0 {
+		if skipsWait { // the waves might look again only after the hold of another host
+			v.Again = min(v.Again, left)
+		}
+		return v
+	}
+	if skipsWait {
 		return wave.Verdict{Take: true, Step: max(v.Step, 1), Hosts: v.Hosts}
 	}
 	g.locks.Watch(lock.prefix, heldLook)

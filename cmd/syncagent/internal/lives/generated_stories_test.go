@@ -326,3 +326,15 @@ func TestG14_RolloutRepairsTheOverrideThatHasStoppedADefault(t *testing.T) {
 		h.rollOut("/cfg/hosts/web1/override", "/cfg/hosts/web1", "1,all")
 	})
 }
+
+// The override hides the write from the other host, which answers that it has run that text for some seconds.
+func TestG17_LockWithoutWavesWaitsForNoHold(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, special: []int{1}, programs: []*program{
+		programOf("template with an override of a shared value", "", "lock"),
+	}}}, "", func(h *history) {
+		h.write("/pins/web/pin", 2*time.Second)
+		h.requireProgress()
+		h.open(h.nodes[0], "a write soon after the override")
+		h.write("web/conf", 15*time.Second)
+	})
+}
