@@ -12,10 +12,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
-	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -56,6 +54,9 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		return nil, err
 	}
 	if one.controlled == nil {
+		if request.GetAllHosts() {
+			return nil, notForAll(title, "does not run")
+		}
 		s.services.confirmEnd(one.dir)
 		return &apiv1.ConfirmMirrorResponse{}, nil
 	}
@@ -64,11 +65,10 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		return nil, err
 	}
 	granted := holds(now.GetHolds()).grantedBy(request)
-	if request.GetAllHosts() && granted.has(apiv1.MirrorHold_KIND_TOO_OPEN) {
-		return nil, api.Errorf(api.CodePrecondition, "mirror %s only has files that are wider than file_mode, and each host closes its own", title).
-			WithHint("run the command without --all-hosts on each host that has the alarm mirror-too-open")
-	}
 	removesText := one.direction() == api.ModeTemplate && granted.has(apiv1.MirrorHold_KIND_REMOVALS)
+	if what := granted.local(removesText); what != "" && request.GetAllHosts() {
+		return nil, notForAll(title, what)
+	}
 	needsYes := removesText || granted.needYes(request.GetAllHosts())
 	r := &apiv1.ConfirmMirrorResponse{Holds: granted, NeedsYes: request.GetAsk() && !request.GetYes() && needsYes}
 	if r.GetNeedsYes() {
@@ -88,17 +88,27 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		if granted.has(apiv1.MirrorHold_KIND_ON_TRIAL, apiv1.MirrorHold_KIND_REFUSED) { // a refused change may be on trial again
 			change = append(change, now.GetOnTrial()...)
 		}
-		n, err := confirmForAll(ctx, s.o.Store, list.GetHeld(), change, mayWrite)
-		if err != nil {
-			return nil, err
-		}
-		r.AllHosts = int64(n)
-		if n > 0 { // the mirror may act on the markers before it gets the command, which then finds less to count
-			r.Removals, r.Changes = int64(len(list.GetHeld())), granted.changes()
-		}
 		due, err = findDueDeletes(s.o.Store.Store, one.direction(), list.GetHeld())
 		if err != nil {
 			return nil, err
+		}
+		marked, err := findMarkers(s.o.Store, list.GetHeld(), change)
+		if err != nil {
+			return nil, err
+		}
+		if what := marked.omits(granted, list.GetHeld(), change, due); what != "" {
+			return nil, notForAll(title, what)
+		}
+		paths := slices.Concat(list.GetHeld(), change)
+		if i := slices.IndexFunc(paths, func(p string) bool { return !mayWrite(p) }); i >= 0 {
+			return nil, fmt.Errorf("write %s: %w", paths[i], crdtstore.ErrDenied)
+		}
+		if err := marked.write(ctx, s.o.Store); err != nil {
+			return nil, err
+		}
+		r.AllHosts = int64(len(marked))
+		if len(marked) > 0 { // the mirror may act on the markers before it gets the command, which then finds less to count
+			r.Removals, r.Changes = int64(len(list.GetHeld())), granted.changes()
 		}
 	}
 	done, err := one.do(ctx, &apiv1.MirrorCommand{Confirm: true, SkipLock: now.GetLocked() && !request.GetAllHosts()})
@@ -290,59 +300,4 @@ func (one *Mirror) startOver(ctx context.Context, dryRun bool) (*apiv1.ResetMirr
 		return nil, &api.Error{Code: api.CodePrecondition, Message: "mirror " + one.title + " has continued by itself"}
 	}
 	return r, nil
-}
-
-// confirmedPerWrite keeps a write of long paths, with two markers for each, below the size of a block.
-const confirmedPerWrite = 250
-
-// confirmForAll tells all hosts that somebody wants paths gone that were deleted, so that their mirrors do not hold them, and that
-// values which wait for other hosts may go live everywhere. It returns the number of paths, without removals of those that the store
-// still shows: see dueDeletes.
-func confirmForAll(ctx context.Context, store staging.Store, held, waiting []string, mayWrite func(string) bool) (confirmed int, err error) {
-	paths, waits := held, map[string]bool{}
-	for _, p := range waiting {
-		if !waits[p] {
-			paths = append(paths, p)
-			waits[p] = true
-		}
-	}
-	if i := slices.IndexFunc(paths, func(p string) bool { return !mayWrite(p) }); i >= 0 {
-		return 0, fmt.Errorf("write %s: %w", paths[i], crdtstore.ErrDenied)
-	}
-	ops, err := confirmations(store, paths, waits)
-	if err != nil {
-		return 0, err
-	}
-	for some := range slices.Chunk(ops, confirmedPerWrite) {
-		if _, err := store.Write(ctx, slices.Concat(some...)); err != nil {
-			return confirmed, err
-		}
-		confirmed += len(some)
-	}
-	return confirmed, nil
-}
-
-// confirmations returns the markers to write, for each path that can be confirmed.
-func confirmations(store staging.Store, paths []string, waits map[string]bool) (ops [][]crdtstore.Op, err error) {
-	snap, err := store.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	for _, path := range paths {
-		by, visible, err := snap.Shown(path)
-		if err != nil {
-			return nil, err
-		}
-		confirmation, acceptance := record.Confirmation(path, by), record.Acceptance(path, by)
-		if visible && !waits[path] || by.IsZero() || record.CheckPath(confirmation) != nil {
-			continue
-		}
-		markers := []crdtstore.Op{{Path: confirmation, Delete: true}}
-		if !visible && waits[path] && record.CheckPath(acceptance) == nil {
-			markers = append(markers, crdtstore.Op{Path: acceptance, Delete: true})
-		}
-		ops = append(ops, markers)
-	}
-	return ops, nil
 }
