@@ -184,6 +184,7 @@ func (g *waveGate) recordTaken(change []mirror.Planned, hosts int) {
 		stored, _ := storedAt(g.Store, []string{path}) // the store fails only when the agent shuts down
 		return stored[path].deleted
 	}
+	g.noteRepair(change)
 	g.memory.took(g.dir, change, hosts, g.lastVerdict(), isDeleted)
 }
 

@@ -37,6 +37,9 @@ type claim struct {
 	asked  time.Time    // when the look began that made it wait for another host; zero: it waits for none
 	at     time.Time
 
+	// retries says that commands of the mirror have refused the writes, and that it tries them again with a repair: see waves_retries.go.
+	retries bool
+
 	// undecided are those of the writes that the gate had stopped before its present wait. A later change that waits may be no repair,
 	// and the mirror may end before the gate finds out.
 	undecided writeSet
@@ -62,6 +65,14 @@ func writesOf(change []mirror.Planned) writeSet {
 	}
 	return writes
 }
+
+func (w writeSet) without(other writeSet) writeSet {
+	rest := maps.Clone(w)
+	maps.DeleteFunc(rest, func(write string, _ bool) bool { return other[write] })
+	return rest
+}
+
+func (w writeSet) overlaps(other writeSet) bool { return len(w.without(other)) < len(w) }
 
 // claims has those of all gates of a host. It is safe for concurrent use.
 type claims struct {
@@ -164,8 +175,9 @@ func mirrorOf(claim string) string {
 
 // blocking returns the claim of another gate that keeps a gate from taking its change, and a write of that change by which they are
 // linked. Gates are also linked through third ones. A claim that is held comes before one that waits. One that is
-// only held by the failed check of some hosts does not count: see checkedApart.
-func (all *claims) blocking(gate string, apart map[wave.ID]bool) (blocks claim, by string, found bool) {
+// only held by the failed check of some hosts does not count: see checkedApart. Nor does the refusal of a write with which the gate's own
+// mirror has failed, too.
+func (all *claims) blocking(gate string, apart map[wave.ID]bool, failed writeSet) (blocks claim, by string, found bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	rest, linked := maps.Clone(all.byGate), map[string]string{} // write -> the gate's own write that leads to it
@@ -175,6 +187,12 @@ func (all *claims) blocking(gate string, apart map[wave.ID]bool) (blocks claim, 
 	maps.DeleteFunc(rest, func(name string, _ claim) bool { return mirrorOf(name) == mirrorOf(gate) }) // a mirror splits no write itself
 	if len(all.byGate[gate+laterSuffix].writes) > 0 {                                                  // two gates with different parts would wait for each other
 		maps.DeleteFunc(rest, func(name string, _ claim) bool { return strings.HasSuffix(name, laterSuffix) })
+	}
+	for name, other := range rest {
+		if other.retries {
+			other.writes = other.writes.without(failed)
+			rest[name] = other
+		}
 	}
 	for grown := true; grown; {
 		grown = false
@@ -225,7 +243,8 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 		lacks = slices.Concat(lacks, s.refused)
 	}
 	if len(lacks) > 0 {
-		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(lacks), held: "another mirror of this host has refused a part of the write"})
+		const why = "another mirror of this host has refused a part of the write"
+		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(lacks), held: why, retries: len(s.unrendered) == 0})
 	}
 	if !s.runs() || s.word() == mirror.StateStarting {
 		return
@@ -251,7 +270,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 		mine.asked = own.at
 	}
 	g.claims.set(g.dir, mine)
-	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks))
+	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks), g.failedWrites())
 	outdated := g.awaitsLook(v, other)
 	switch {
 	case !blocked, v.Held:

@@ -136,6 +136,13 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if s.lock.beginWork() {
 			s.stepper.RetryNext()
 		}
+		allowed, err := s.stepper.AllowRetry()
+		if err != nil {
+			return synced, err
+		}
+		if allowed {
+			s.retryFailed()
+		}
 		s.markKept()
 		if err := s.pass(ctx); err != nil {
 			return synced, err

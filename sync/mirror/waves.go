@@ -98,6 +98,9 @@ func byPath(values []Planned) map[string]step.Planned {
 	return all
 }
 
+// RetryRefused has the mirror try its refused change once more, because its cause may have lain outside the files.
+func (m *Mirror) RetryRefused() { m.gate.AskRetry() }
+
 // IsStopped reports whether a change is stopped, so that values with a TTL are set aside.
 func (m *Mirror) IsStopped() bool {
 	j := m.opened()

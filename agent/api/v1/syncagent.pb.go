@@ -13289,7 +13289,9 @@ type ReportMirrorResponse struct {
 	// To prepare with lock.
 	Lock *LockAnswer `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
 	// The names of this host. A service masks them when it computes the definition of its mirror. Agents of 0.9.0 send none.
-	HostNames     []string `protobuf:"bytes,146,rep,name=host_names,json=hostNames,proto3" json:"host_names,omitempty"`
+	HostNames []string `protobuf:"bytes,146,rep,name=host_names,json=hostNames,proto3" json:"host_names,omitempty"`
+	// Another mirror of this host has a repair, so this one is to try its refused change again. It is sent once for each repair.
+	RetryRefused  bool `protobuf:"varint,147,opt,name=retry_refused,json=retryRefused,proto3" json:"retry_refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13413,6 +13415,13 @@ func (x *ReportMirrorResponse) GetHostNames() []string {
 		return x.HostNames
 	}
 	return nil
+}
+
+func (x *ReportMirrorResponse) GetRetryRefused() bool {
+	if x != nil {
+		return x.RetryRefused
+	}
+	return false
 }
 
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
@@ -15820,7 +15829,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
 	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\x12\x1d\n" +
 	"\n" +
-	"needs_lock\x18x \x01(\bR\tneedsLock\"\xf1\x04\n" +
+	"needs_lock\x18x \x01(\bR\tneedsLock\"\x97\x05\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -15837,7 +15846,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06lifted\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06lifted\x12,\n" +
 	"\x04lock\x18x \x01(\v2\x18.syncagent.v1.LockAnswerR\x04lock\x12\x1e\n" +
 	"\n" +
-	"host_names\x18\x92\x01 \x03(\tR\thostNames\"\x8f\x02\n" +
+	"host_names\x18\x92\x01 \x03(\tR\thostNames\x12$\n" +
+	"\rretry_refused\x18\x93\x01 \x01(\bR\fretryRefused\"\x8f\x02\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +

@@ -57,6 +57,7 @@ type Gate struct {
 	refillRefused bool            // see Stepper.goBack
 
 	changing atomic.Pointer[[]Planned] // see Changing
+	retry    atomic.Bool               // see AskRetry
 
 	mu      sync.Mutex
 	open    bool
@@ -163,6 +164,12 @@ func (g *Gate) Open() {
 	defer g.mu.Unlock()
 	g.open = true
 	pause.Wake(g.decided)
+}
+
+// AskRetry is mirror.Mirror.RetryRefused.
+func (g *Gate) AskRetry() {
+	g.retry.Store(true)
+	g.wake()
 }
 
 // wake asks for another pass.

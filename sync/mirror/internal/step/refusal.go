@@ -127,6 +127,17 @@ func (s *Stepper) refusalOf(st step) string {
 	return r.Why
 }
 
+// AllowRetry lets the next retry take the refused change, if Gate.AskRetry was called, and reports whether it does. The journal keeps
+// that until the change has a new verdict, since the retry may have to wait for a restart lock.
+func (s *Stepper) AllowRetry() (bool, error) {
+	r := s.o.Journal.Summary().Refused
+	if !s.o.Gate.retry.Swap(false) || r.Change == "" {
+		return false, nil
+	}
+	r.Retry = true
+	return true, s.o.Journal.Refuse(r, journal.Record{})
+}
+
 // NoteAttempt records the step under way before it is tried in waves, and whether the service is down already. Then a refusal says
 // nothing about the change, and must not stop other hosts.
 func (s *Stepper) NoteAttempt(isDown func() bool) error {
