@@ -37,6 +37,7 @@ func (t *Turn) addBlocker(now time.Time, o Blocker) {
 	if o.Refused || !o.Earlier { // else nobody waits for it while it is off
 		h.told = true
 		if seen := now.Add(-o.Silent); seen.After(h.seen) {
+			h.missed = h.missed || t.hasMissed(h, seen)
 			h.seen = seen
 		}
 	}
@@ -44,6 +45,12 @@ func (t *Turn) addBlocker(now time.Time, o Blocker) {
 	if o.blames() && !known {
 		t.noteRefusal(now, h, o)
 	}
+}
+
+// hasMissed reports whether this host was away when another one last saw h. In a large network most hosts never see each other, so there
+// the change must also have come here late.
+func (t *Turn) hasMissed(h *host, seen time.Time) bool {
+	return seen.Sub(h.seen) > before && (!t.Follows() || t.since.Sub(seen) > before)
 }
 
 // Forgive forgets the refusals that do not stop this host. It may have learned them before that was known, or before a restart.

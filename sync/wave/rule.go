@@ -30,7 +30,7 @@ type state struct {
 	kind    Kind          // Away: it may have the change
 	since   time.Duration // for how long it is known to be of that kind
 	partial bool          // see Answer
-	began   bool          // by its last answer it has taken the change or was about to, and has not passed it yet
+	began   bool          // it has taken the change, was about to, or may have while this host was away, and has not passed it yet
 	idle    bool          // it waits, but not for its turn
 	lost    bool          // another host is to take its place, whatever its kind
 	hosts   int           // see Answer

@@ -74,6 +74,7 @@ type about struct {
 	first      time.Time // answer of that kind
 	at         time.Time // last answer; zero: none yet
 	told       bool      // another host waits for it, so it may have the change
+	missed     bool      // it ran while this host could not see it, so it may have gone first
 	lost       bool      // another host has taken its place; it is lost for as long as it is unable to try the change
 	exposed    bool      // see Blocker.Exposed, of the change before
 	passive    bool      // it left its turn unused
@@ -276,7 +277,7 @@ func (h *host) held() time.Duration {
 // stateOf returns a host as the rule sees it; false if it takes no part.
 func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	s := state{id: h.id, kind: h.answer.Kind, since: h.held(), partial: h.answer.Partial, hosts: h.answer.Hosts, urgent: t.expiring}
-	s.began = h.answer.Kind == Tries || (h.answer.Kind == Healthy && h.held() < t.hold) || h.wasToGoFirst()
+	s.began = h.answer.Kind == Tries || (h.answer.Kind == Healthy && h.held() < t.hold) || h.wasToGoFirst() || (h.missed && h.at.IsZero())
 	switch {
 	case t.isVouched(h):
 		return state{id: h.id, kind: Healthy, since: t.hold, hosts: t.passes[h.id].Hosts}, true

@@ -81,3 +81,47 @@ func TestG14_HostThatHasOnlyReportedARepairIsAskedAgainBeforeAnotherGoesFirst(t 
 		t.Error("two hosts try the change")
 	}
 }
+
+// A host goes first if those before it are off. When they return, only the waiting hosts can tell them of it.
+func TestG14_HostThatReturnsWaitsForALaterOneThatVanishedMeanwhile(t *testing.T) {
+	t.Parallel()
+	canary, waiting, now := ID{2}, ID{3}, time.Now()
+	for name, c := range map[string]struct {
+		members   byte
+		sawCanary time.Time
+		silent    time.Duration
+		waits     bool
+	}{
+		"it was off":                {2, time.Time{}, 0, true},
+		"it was cut off":            {2, now.Add(-time.Minute), 0, true},
+		"it was there":              {2, now.Add(-5 * time.Second), 0, false},
+		"large network, it is late": {100, time.Time{}, time.Minute, true},
+		"large network, no link":    {100, time.Time{}, 5 * time.Second, false},
+	} {
+		turn := NewTurn(Steps{"1", "all"}, holdFor, ID{1})
+		var members []ID
+		for i := range c.members {
+			members = append(members, ID{2 + i})
+		}
+		turn.Members(members)
+		turn.See(c.sawCanary, []ID{canary})
+		look := func(after time.Duration) Verdict {
+			waits := Answer{Kind: Waits, Queued: true, Obstacle: Blocker{Host: canary, Silent: c.silent + after}}
+			return turn.Look(now.Add(after), "change", []ID{waiting}, func(ids []ID) map[ID]Answer {
+				answers := map[ID]Answer{}
+				for _, id := range ids {
+					answers[id] = waits
+				}
+				answers[canary] = Answer{Kind: Away}
+				return answers
+			})
+		}
+		look(0)
+		if v := look(settle); v.Take == c.waits {
+			t.Errorf("%s: it takes the change: %t", name, v.Take)
+		}
+		if v := look(giveUpAfter); !v.Take {
+			t.Errorf("%s: it waits for too long: %+v", name, v)
+		}
+	}
+}
