@@ -226,7 +226,11 @@ func (h *history) rewriteIfBlamed() {
 // recoveredInRollback reports whether one of the restarts and probes of an application has failed for another cause than its files,
 // and the old files have then passed at the first attempt.
 func recoveredInRollback(runs []appRun, i int) bool {
-	if i < 0 || i+1 == len(runs) || !runs[i].blameless {
+	if i < 0 || i+1 == len(runs) {
+		return false
+	}
+	wasRetry := i > 0 && runs[i-1].blameless && slices.Equal(runs[i-1].words, runs[i].words) // it ended too late for the verdict
+	if !runs[i].blameless && !wasRetry {
 		return false
 	}
 	rollback := runs[i+1:]

@@ -90,8 +90,10 @@ var (
 		"The repair of a failing mirror may start while the probe of another mirror runs")
 	repairOfSameWrite = stated("the repair of one part of a write shared the lock with the other part",
 		"A repair counts as part of the write that it replaces")
-	shareOfPresent = stated("a percentage in waves left out a host that was off when the change began",
-		"A percentage may leave out hosts that were off when the change began")
+	shareOfPresent = stated("a percentage in waves left out a host that was off or kept its file",
+		"A percentage may leave out hosts that were off when the change began, or whose file it does not alter")
+	unseenWayBack = stated("a failed rollout waited for a host that had no value left to report on",
+		"The command waits up to ten seconds for them, and that long if it removes the only value of a host")
 	noLongerRead = stated("hosts took a write one by one, because their template stopped reading one of its values",
 		"For a template, its new text still reads every value of the change")
 	sameTextCanary = stated("an added canary whose template kept its text had no hold for files that it was not to test",

@@ -132,13 +132,19 @@ func (h *history) judgeAbsence(a *lockedApp, r appRun, fresh []*word, own, rival
 		}
 		cameLater := slices.ContainsFunc(fresh, func(w *word) bool { return w.deploy.began > t.from+tick })
 		mayHold := slices.ContainsFunc(own, func(a *lockedApp) bool {
-			return a.down || a.restart.command == "" || a.restart.ended+hearing > t.from
+			return a.down || a.restart.command == "" || a.restart.ended+hearing > t.from || h.wasStoppedInCheck(a.app, t.from)
 		})
 		lockedBefore := slices.ContainsFunc(h.deploys, func(d *deploy) bool { return d.began >= h.opened && d.began <= t.from+tick })
 		if slices.ContainsFunc(rivals, isApart) && cameLater && !(mayHold && lockedBefore) && r.at < t.until {
 			h.breach("the lock", "%v came although %s since %v", r, t.kind, t.from)
 		}
 	}
+}
+
+// wasStoppedInCheck reports whether the agent of an application has stopped during its check, and so still has the lock at a time.
+func (h *history) wasStoppedInCheck(a *app, at time.Duration) bool {
+	check := lastRun(those(h.book.all(), func(r appRun) bool { return r.at <= at }), a, checkCommand)
+	return check.result == cutShort && h.troubled(a.node, at, at, troubleKind.stopsAgent)
 }
 
 // judgeProbes requires that a restart waits for the probes of the host's other mirrors with the lock, unless it is for the same write or

@@ -17,6 +17,7 @@ import (
 const (
 	lostAfter  = 5 * time.Minute  // waves wait so long for a host that has fallen silent
 	unclearFor = 20 * time.Second // and so long for one that fails with its old files too
+	wayBack    = 10 * time.Second // a failed rollout waits so long for its hosts
 	reaction   = 3 * time.Second  // for a host to notice that its turn has come, and to take its lock
 	jitter     = 10 * time.Millisecond
 )
@@ -127,7 +128,7 @@ func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
 		}
 		opens := t.roomAt(d, before, n)
 		absent := len(those(h.peersOf(t.app), func(a *app) bool {
-			return a.node.joined >= d.began || h.troubled(a.node, d.began, before[0].began, troubleKind.silences)
+			return a.node.joined >= d.began || !a.isChangedBy(d) || h.troubled(a.node, d.began, before[0].began, troubleKind.silences)
 		}))
 		h.seen.add("judged", "turns in waves")
 		switch {
@@ -324,7 +325,11 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 	h.seen.add("judged", "idle times of deploys")
 	busy, verdict := d.began, forever
 	for _, r := range append(those(h.book.since(d.began), func(r appRun) bool { return r.at <= end }), appRun{at: end, ended: end}) {
-		if r.at-busy > allowed {
+		switch idle := r.at - busy; {
+		case idle <= allowed:
+		case r.app == nil && idle <= allowed+wayBack && d.isRollout() && d.result.code != cli.ExitOK && d.onlyAdds():
+			h.excuse(unseenWayBack)
+		default:
 			h.breach("pace", "no command ran from %v to %v, which is longer than %v", busy, r.at, allowed)
 		}
 		busy = max(busy, r.ended)
@@ -335,6 +340,11 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 	if d.waits && d.result.code != cli.ExitOK && !hasLock && d.ended > verdict+2*allowed+hearing+d.delay() {
 		h.breach("pace", "a command failed at %v, but the deploy ended only at %v", verdict, d.ended)
 	}
+}
+
+// onlyAdds reports whether no path of a deploy had a value before.
+func (d *deploy) onlyAdds() bool {
+	return !slices.ContainsFunc(d.change.paths(), func(p string) bool { return d.before[p] != nil })
 }
 
 // requireOthersGoOn requires that a good write reaches the other hosts while one is away or dead. Waves wait for that one only if it may have
