@@ -74,13 +74,18 @@ func (q *Querier) readersOf(placed []progress.PathVersion) []*hostProgress {
 // follow asks all hosts at the same time how far they are, until enough reports true or ctx ends. Enough is called after each
 // answer, one call at a time.
 func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want progress.Stage, enough func() bool) {
+	askAll(ctx, hosts, enough, func(ctx context.Context, h *hostProgress) (progress.Progress, error) { return q.askWithinLimit(ctx, h, want) })
+}
+
+// askAll is follow with any question.
+func askAll(ctx context.Context, hosts []*hostProgress, enough func() bool, ask func(context.Context, *hostProgress) (progress.Progress, error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, h := range hosts {
 		all.Go(func() {
-			last, err := q.askWithinLimit(ctx, h, want)
+			last, err := ask(ctx, h)
 			mu.Lock()
 			defer mu.Unlock()
 			h.last, h.err = last, err

@@ -12,7 +12,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -291,7 +290,7 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 	defer cancel()
 	followed := slices.Concat(l.hosts, elsewhere.of)
 	q.follow(waiting, followed, stage, final)
-	q.followHeld(waiting, followed, stage, done)
+	q.followHeld(waiting, followed, stage, releaseTime, done)
 	if !final() {
 		q.lastLook(ctx, followed)
 	}
@@ -305,19 +304,6 @@ func (q *Querier) waitUnchanged(ctx context.Context, r *apiv1.WaitRequest, place
 	}
 	out.InDoubt = l.inDoubt
 	return out, nil
-}
-
-// followHeld follows the hosts again that another one has stopped, for releaseTime. The caller may just have repaired another part of
-// their write. They hear of that only when the repair has passed, which is also when the wait for it ends.
-func (q *Querier) followHeld(ctx context.Context, hosts []*hostProgress, want progress.Stage, done func() bool) {
-	const releaseTime = 2 * time.Second // a service reports to its agent every second
-	for end := time.Now().Add(releaseTime); !done() && time.Now().Before(end); {
-		held := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return !progress.MentionsHeldBack(h.last.Fault) })
-		if len(held) == 0 || !pause.For(ctx, releaseTime/4) {
-			return
-		}
-		q.follow(ctx, held, want, done)
-	}
 }
 
 // copiesElsewhere returns the goal that a number of hosts have what some lack: a wait for that number does not require the others.

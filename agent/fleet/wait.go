@@ -107,6 +107,9 @@ func (q *Querier) Wait(ctx context.Context, r *connect.Request[apiv1.WaitRequest
 	waiting, cancelTimeout := context.WithDeadline(ctx, end)
 	defer cancelTimeout()
 	q.follow(waiting, hosts, stage, goal.final)
+	if goal.onlyStoppedByPassed() {
+		q.followHeld(waiting, goal.of, stage, retryTime, goal.reached)
+	}
 	if !goal.final() {
 		q.lastLook(ctx, hosts)
 	}

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
 	"syncagent/internal/bubble"
+	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 
 	"connectrpc.com/connect"
@@ -301,5 +302,48 @@ func TestWaitAsksForEachPathOfDifferentWrites(t *testing.T) {
 	}
 	if _, err := s.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{Path: "/first", Versions: versions})); api.CodeOf(err) != api.CodeBadRequest {
 		t.Errorf("more versions than paths: %v", err)
+	}
+}
+
+// repairedNetwork has a canary, db1, that has stopped the other members until a time. Each hears of its end a second after the one before.
+type repairedNetwork struct {
+	fake.SampleNetwork
+	canary progress.Progress
+	until  time.Time
+}
+
+func (n *repairedNetwork) Follow(ctx context.Context, host record.PublicKey, _ []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
+	i := slices.IndexFunc(n.Peers(), func(p *apiv1.Peer) bool { return p.GetPeerId() == host.String() })
+	if fleet.PeerName(n.Peers()[i]) == "db1" {
+		return n.canary, nil
+	}
+	if time.Now().Before(n.until.Add(time.Duration(i) * time.Second)) {
+		return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: "mirror tls: held back: db1 stopped it: the probe failed"}, nil
+	}
+	pause.For(ctx, 20*time.Second) // its own probe
+	return progress.Progress{Of: []progress.Reached{{Stage: progress.StageTriggered}}}, ctx.Err()
+}
+
+func TestWaitOutlastsTheStopOfAHostThatHasPassed(t *testing.T) {
+	passed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageTriggered}}}
+	failed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: "mirror tls: the probe failed"}
+	for name, c := range map[string]struct {
+		canary      progress.Progress
+		stop, limit time.Duration
+		done        bool
+	}{
+		"the stop ends":    {passed, 3 * time.Second, time.Minute, true},
+		"the stop lasts":   {passed, time.Hour, 15 * time.Second, false},
+		"the canary fails": {failed, time.Hour, time.Second / 10, false},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			began := time.Now()
+			s := newHost(t, &repairedNetwork{canary: c.canary, until: began.Add(c.stop)})
+			r := &apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String(), Stage: apiv1.Stage_STAGE_TRIGGERED, Timeout: durationpb.New(5 * time.Minute)}
+			answer, err := s.Wait(asAgent(t), connect.NewRequest(r))
+			if took := time.Since(began); err != nil || answer.Msg.GetDone() != c.done || took > c.limit {
+				t.Errorf("%s: after %v: %v, %v", name, took, answer, err)
+			}
+		})
 	}
 }
