@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"path"
@@ -104,6 +105,8 @@ type Setup struct {
 	Lock restartlock.User
 	// Paces returns further waves that a change of some paths must keep to, in a service. It may be nil.
 	Paces func(paths []string) []wave.Pace
+	// OnConfirmed is that of mirror.Options.
+	OnConfirmed func(sums map[string][sha256.Size]byte) error
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
 	// Poll is Options.Poll.
@@ -211,7 +214,7 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	if lock != nil {
 		o.MayRun, commands.MayRun = lock.MayRun, func() bool { return one.MayRun() }
 	}
-	o.Triggers = trigger.New(commands)
+	o.Triggers, o.OnConfirmed = trigger.New(commands), s.OnConfirmed
 	one = &Mirror{
 		title: mc.Title(), service: s.Service, mode: mc.Mode, triggers: o.Triggers, triggerErr: s.Unread, paused: mc.Paused, log: s.Log,
 		commands: commandsOf(&o), shareOutput: mc.ShareOutput, amend: s.Amend, target: filepath.Join(mc.Dir, s.file),

@@ -127,6 +127,7 @@ func startFollower(ctx context.Context, env *Env, client *client.Client, setup m
 	}
 	output := &lastOutput{}
 	setup.StateDir, setup.Service = filepath.Join(StateDir, "journal"), api.FollowerName
+	setup.OnConfirmed = noteConfirmed
 	setup.Amend = func(s *mirror.Status) { amend(s, output) }
 	m, err := mirrors.New(&settings, mirrors.Source{Client: client}, setup)
 	if err != nil {

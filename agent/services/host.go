@@ -27,6 +27,7 @@ type host struct {
 	cfg    config.Config
 	groups []string
 	doubt  error // why the groups may be out of date
+	forced bool  // no service can refuse the trial, see confirmed.go
 }
 
 // withHost calls fn with the verified groups of this host, and keeps what it has changed, also if it fails. If the groups are not known,

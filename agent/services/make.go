@@ -63,17 +63,25 @@ func Make(ctx context.Context, env *Env) error {
 
 func makeOnce(ctx context.Context, env *Env) error {
 	return withHost(ctx, env, func(h *host) error {
-		inForce := remembered(h.InForce)
-		s, groups, err := h.accept(publishedDir(), h.groups, true)
-		enters := slices.ContainsFunc(groups, func(g string) bool { return !slices.Contains(h.InForceFor, g) })
-		if s != nil && (enters || !s.Same(inForce)) {
-			return h.refuse(h.try(ctx, s, groups))
+		if c, inPlace := confirmedInPlace(); inPlace {
+			return h.force(ctx, c)
 		}
-		if err == nil && h.isNew() {
-			return errors.New("no services have worked on this host yet") // so the mirror tries again
-		}
-		return errors.Join(h.refuse(err), h.follow(ctx, true))
+		return h.takePublished(ctx)
 	})
+}
+
+// takePublished tries the mirrored file, unless it is in force.
+func (h *host) takePublished(ctx context.Context) error {
+	inForce := remembered(h.InForce)
+	s, groups, err := h.accept(publishedDir(), h.groups, true)
+	enters := slices.ContainsFunc(groups, func(g string) bool { return !slices.Contains(h.InForceFor, g) })
+	if s != nil && (enters || !s.Same(inForce)) {
+		return h.refuse(h.try(ctx, s, groups))
+	}
+	if err == nil && h.isNew() {
+		return errors.New("no services have worked on this host yet") // so the mirror tries again
+	}
+	return errors.Join(h.refuse(err), h.follow(ctx, true))
 }
 
 // isNew reports whether this host has only failed with a file that is older than itself. It may only lack a package yet, and nobody
@@ -122,6 +130,9 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 	}
 	_ = h.makeUnits(ctx, false) // it takes over their state; one that does not start may be about to be replaced
 	untried := h.untriedRegistrations(s, h.groupsAmong(groups))
+	if h.forced {
+		untried = nil
+	}
 	err = h.change(ctx, all, h.comesLateTo(s), func() error {
 		if err := proveRegistrations(ctx, h.env, untried); err != nil {
 			return err
@@ -168,6 +179,9 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	}
 	for i := range h.Refused.New {
 		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused.New[i]))
+	}
+	if c, inPlace := confirmedInPlace(); inPlace && c.Failure != "" {
+		reasons = append(reasons, "the confirmed services file cannot be forced: "+c.Failure+"; correct it, and run `syncagent services apply` again")
 	}
 	reasons = append(reasons, h.hiddenCopies(ctx)...)
 	for _, problem := range []error{started, declared, err, h.doubt} {

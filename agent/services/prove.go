@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/agent/services/unit"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
@@ -34,8 +33,7 @@ func (f *failure) Error() string { return strings.TrimSpace(f.brief + "\n" + f.d
 // hidden returns a failure whose cause stays on this host.
 func hidden(brief string, cause error) *failure { return &failure{brief, cause.Error()} }
 
-// prove returns nil when all services have recorded a pass, and else the refusal of one of them. The refusal of an excused template does
-// not count: unlike a mirror, it cannot pass without a file.
+// prove returns nil when all services have recorded a pass, and else the refusal of one of them. The refusal of an excused one does not count.
 func prove(ctx context.Context, all []Definition, excused func(*Definition) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, maxStart)
 	defer cancel()
@@ -51,7 +49,7 @@ func prove(ctx context.Context, all []Definition, excused func(*Definition) bool
 				return culpritError{error: hidden(fmt.Sprintf("the verdict on %s cannot be read", &all[i]), err), culprit: &all[i]}
 			}
 			refused := t.Verdict.Result == progress.ResultRefused
-			if refused && all[i].Kind == unit.Render && excused(&all[i]) {
+			if refused && excused(&all[i]) {
 				continue
 			}
 			if !refused {

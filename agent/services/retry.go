@@ -108,7 +108,8 @@ func (s *setback) withTimeouts(all []Definition) []Definition {
 	return all
 }
 
-// startAndProve starts the added services of a trial, and returns nil when all have passed. Want has the unchanged ones too.
+// startAndProve starts the added services of a trial, and returns nil when all have passed. Want has the unchanged ones too. The refusal of an
+// excused template does not count: unlike a mirror, it cannot pass without a file.
 func (h *host) startAndProve(ctx context.Context, added, want []Definition, excused func(*Definition) bool) error {
 	if newest := remembered(h.Newest); newest != nil && newest.Serial != h.Setback.Serial {
 		h.Setback = setback{Serial: newest.Serial}
@@ -131,7 +132,7 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 		err := h.startUnits(ctx, without(idle, later))
 		idle = later
 		if err == nil {
-			err = prove(ctx, stage, excused)
+			err = prove(ctx, stage, func(d *Definition) bool { return h.forced || d.Kind == unit.Render && excused(d) })
 		}
 		if err == nil {
 			err = checkNested(want, func(d *Definition) bool {

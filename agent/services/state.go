@@ -27,10 +27,11 @@ var StateDir = "/var/lib/syncagent-services"
 func publishedDir() string { return filepath.Join(StateDir, "published") }
 
 const (
-	memoryFile   = "memory.json"
-	reportFile   = "report.json"
-	outputFile   = "output.json"
-	followedFile = "followed.json"
+	memoryFile    = "memory.json"
+	reportFile    = "report.json"
+	outputFile    = "output.json"
+	followedFile  = "followed.json"
+	confirmedFile = "confirmed.json"
 )
 
 // memory is what root knows without asking the agent.
@@ -93,7 +94,7 @@ type followed struct {
 }
 
 // readState reads a file of StateDir. A missing one gives the zero value.
-func readState[T memory | report | followed | sharedOutput](name string) (state T, err error) {
+func readState[T memory | report | followed | confirmed | sharedOutput](name string) (state T, err error) {
 	text, err := readProtected(filepath.Join(StateDir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return state, nil
@@ -111,7 +112,7 @@ func readState[T memory | report | followed | sharedOutput](name string) (state 
 }
 
 // writeState writes a file of StateDir, unless it has this content already.
-func writeState[T memory | report | followed | sharedOutput](name string, state T) error {
+func writeState[T memory | report | followed | confirmed | sharedOutput](name string, state T) error {
 	text, err := json.Marshal(state)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -225,8 +226,23 @@ func (a *applier) dryRun(ctx context.Context, items []plan.Item) (r trigger.Resu
 	return a.checker.ask(ctx, proposal{plan: p, files: files})
 }
 
+// announceConfirmed calls Options.OnConfirmed, if that is due.
+func (a *applier) announceConfirmed(files []staged) error {
+	if a.o.OnConfirmed == nil || !a.stepper.Confirmed() {
+		return nil
+	}
+	sums := map[string][sha256.Size]byte{}
+	for _, f := range files {
+		sums[f.item.Path] = f.base.Hash
+	}
+	return a.o.OnConfirmed(sums)
+}
+
 // goLive makes a staged change visible, and has it tried.
 func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error {
+	if err := a.announceConfirmed(files); err != nil {
+		return err
+	}
 	if a.checker.inPlace() { // no command may see the files before their check
 		a.changing()
 		a.o.Triggers.Changing(ctx)

@@ -178,6 +178,9 @@ func (s *Stepper) Refused() bool { return s.refusal != "" }
 // Forced reports whether no command may refuse the step that is under way.
 func (s *Stepper) Forced() bool { return s.step.forced }
 
+// Confirmed reports whether an operator has forced the step that is under way.
+func (s *Stepper) Confirmed() bool { return s.step.forced && s.plan.confirmed }
+
 // Incomplete reports whether some files of the step under way cannot be written, so that commands see another state.
 func (s *Stepper) Incomplete() bool { return s.failsAny(s.step.items) }
 
