@@ -11,15 +11,41 @@ import (
 // Origins returns, by the ID of their writes, the agents by which versions came into the network: each publishes what people
 // sign and hand to it. No row names them, so this reads all blocks until it has found all. A write whose block is gone is missing.
 func (n *Snapshot) Origins(ctx context.Context, versions []Item) (map[record.ID]record.PublicKey, error) {
+	found := map[record.ID]record.PublicKey{}
+	err := n.findWrites(ctx, versions, func(w *record.Write, origin record.PublicKey) { found[w.ID()] = origin })
+	return found, err
+}
+
+// FirstWritten returns the first of some prefixes that covers a path in the writes of some versions; empty if there is none. This agent
+// need not be able to read that path. It reads blocks as Origins does.
+func (n *Snapshot) FirstWritten(ctx context.Context, versions []Item, prefixes []string) (string, error) {
+	written := map[record.Tag]bool{}
+	err := n.findWrites(ctx, versions, func(w *record.Write, _ record.PublicKey) {
+		for _, s := range w.Slots {
+			for _, tag := range s.Tags {
+				written[tag] = true
+			}
+		}
+	})
+	for _, prefix := range prefixes {
+		if written[n.s.network.PathKey(prefix)] {
+			return prefix, err
+		}
+	}
+	return "", err
+}
+
+// findWrites calls fn for the writes of some versions, with the origins of their blocks.
+func (n *Snapshot) findWrites(ctx context.Context, versions []Item, fn func(w *record.Write, origin record.PublicKey)) error {
 	wanted, authors := map[record.ID]bool{}, map[record.PublicKey]bool{}
 	for i := range versions {
 		wanted[versions[i].Version.Write], authors[versions[i].Author] = true, true
 	}
-	found := map[record.ID]record.PublicKey{}
 	if len(wanted) == 0 {
-		return found, nil
+		return nil
 	}
-	err := n.view.Scan([]byte{schema.BlockPrefix}, nil, false, func(_, raw []byte) (bool, error) {
+	found := map[record.ID]bool{}
+	return n.view.Scan([]byte{schema.BlockPrefix}, nil, false, func(_, raw []byte) (bool, error) {
 		if !names(raw, authors) {
 			return true, ctx.Err()
 		}
@@ -29,12 +55,12 @@ func (n *Snapshot) Origins(ctx context.Context, versions []Item) (map[record.ID]
 		}
 		for _, w := range b.Writes {
 			if id := w.ID(); wanted[id] {
-				found[id] = b.Origin
+				found[id] = true
+				fn(w, b.Origin)
 			}
 		}
 		return len(found) < len(wanted), ctx.Err()
 	})
-	return found, err
 }
 
 // names reports whether a block has one of the keys: that is faster than to parse it.

@@ -285,6 +285,10 @@ func (s *snapshot) Origins(context.Context, []crdtstore.Item) (map[record.ID]rec
 	return nil, nil // people sign nothing here
 }
 
+func (s *snapshot) FirstWritten(context.Context, []crdtstore.Item, []string) (string, error) {
+	return "", nil
+}
+
 func (s *snapshot) Recent(limit int) (list []crdtstore.Event, err error) {
 	for _, e := range slices.Backward(s.events) {
 		if len(list) < limit {

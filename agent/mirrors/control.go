@@ -103,6 +103,9 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		if i := slices.IndexFunc(paths, func(p string) bool { return !mayWrite(p) }); i >= 0 {
 			return nil, fmt.Errorf("write %s: %w", paths[i], crdtstore.ErrDenied)
 		}
+		if err := s.checkOtherParts(ctx, title, one, granted, marked); err != nil {
+			return nil, err
+		}
 		if err := marked.write(ctx, s.o.Store); err != nil {
 			return nil, err
 		}
@@ -215,9 +218,19 @@ type controlled interface {
 	holds(ctx context.Context) (*apiv1.MirrorHolds, error)
 	waiting() []mirror.Planned // for other hosts, or refused
 	direction() string         // its mode
+	sources() []string         // see state.source; of a template, what it reads
 }
 
 func (one *Mirror) direction() string { return one.mode }
+
+func (one *Mirror) sources() []string {
+	if one.template != nil {
+		return one.template.UsedPaths()
+	}
+	now := one.state()
+	now.include, _ = one.Patterns()
+	return []string{now.source()}
+}
 
 func (one *Mirror) waiting() []mirror.Planned {
 	return one.valuesOf(append(one.Waiting(), one.Refused()...))

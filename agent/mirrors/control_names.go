@@ -70,7 +70,7 @@ func (one *service) namesake() namesake {
 	if !one.gone.IsZero() {
 		return namesake{dir: one.Dir}
 	}
-	return namesake{runningService{one.slot, one.state, one.Mode}, one.Dir, one.word() == mirror.StateHalted}
+	return namesake{runningService{one.slot, one.state, one.Mode, one.Uses}, one.Dir, one.word() == mirror.StateHalted}
 }
 
 // choose returns the only one of some namesakes that a command concerns, or the first if it concerns none.

@@ -91,9 +91,17 @@ type runningService struct {
 	*commandSlot
 	last state
 	mode string
+	uses []string // of a template
 }
 
 func (r runningService) direction() string { return r.mode }
+
+func (r runningService) sources() []string {
+	if r.mode == api.ModeTemplate {
+		return r.uses
+	}
+	return []string{r.last.source()}
+}
 
 func (r runningService) waiting() []mirror.Planned {
 	return slices.Concat(r.last.waiting, r.last.refused)

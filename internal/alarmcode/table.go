@@ -336,7 +336,8 @@ var (
 			"(--all-hosts: on every host)",
 		ByCause: map[string]string{
 			CauseRemovals: "if the values were deleted by mistake: syncagent restore PREFIX --at TIME, or put the files back that " +
-				"this host publishes (mode pull fetches them); if they should go: syncagent mirror confirm NAME (--all-hosts: on every host)",
+				"this host publishes (mode pull fetches them); if they should go: syncagent mirror confirm NAME " +
+				"(--all-hosts: on every host, but not after a revocation)",
 			CauseRetained: "if this host lost the right to read them by mistake: syncagent acl revert SERIAL; if the files should " +
 				"go: syncagent mirror confirm NAME",
 			CauseEnded: "if this host left its group or lost the right by mistake: syncagent acl revert SERIAL; if the files should " +
