@@ -22,16 +22,22 @@ func noteConfirmed(sums map[string][sha256.Size]byte) error {
 	return writeState(confirmedFile, confirmed{Copies: sums})
 }
 
-// confirmedInPlace returns the last confirmation, and whether the mirror has those copies now.
-func confirmedInPlace() (c confirmed, inPlace bool) {
+// confirmedInPlace returns the last confirmation, and whether the mirror has those copies now. The copy of a group that the host has left
+// does not count: it stays as it is, whatever is published.
+func (h *host) confirmedInPlace() (c confirmed, inPlace bool) {
 	c, _ = readState[confirmed](confirmedFile) // after an error nothing is forced
-	for group, sum := range c.Copies {
+	for _, group := range h.groups {
+		sum, named := c.Copies[group]
+		if !named {
+			continue
+		}
 		s, err := readCopy(filepath.Join(publishedDir(), group))
 		if err != nil || sha256.Sum256(s.Encode()) != sum {
 			return c, false
 		}
+		inPlace = true
 	}
-	return c, len(c.Copies) > 0
+	return c, inPlace
 }
 
 // force gives a confirmed file its one trial. If that fails, the host keeps its services, and follow reports why.

@@ -48,3 +48,16 @@ func TestConfirmedFileThatCannotRunIsReportedAndNotRepeated(t *testing.T) {
 		wantText(t, h.report().NotRun, "")
 	}
 }
+
+func TestFailedConfirmationDoesNotFollowAHostIntoAnotherGroup(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a")))
+	must(t, h.confirm(signed(2, "b, owner: nobody-has-this-name")))
+	h.showPolicy(policyText(3, "group @db web1"), "admin")
+	must(t, h.look())
+	h.placeFor("@db", signed(3, "b"))
+	must(t, Check(t.Context(), h.env))
+	must(t, Make(t.Context(), h.env))
+	must(t, h.look())
+	h.wantUnits("db")
+}

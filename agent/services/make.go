@@ -63,7 +63,7 @@ func Make(ctx context.Context, env *Env) error {
 
 func makeOnce(ctx context.Context, env *Env) error {
 	return withHost(ctx, env, func(h *host) error {
-		if c, inPlace := confirmedInPlace(); inPlace {
+		if c, inPlace := h.confirmedInPlace(); inPlace {
 			return h.force(ctx, c)
 		}
 		return h.takePublished(ctx)
@@ -180,7 +180,7 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	for i := range h.Refused.New {
 		reasons = append(reasons, fmt.Sprintf("%s has failed its trial on this host: run `syncagent services apply` again", &h.Refused.New[i]))
 	}
-	if c, inPlace := confirmedInPlace(); inPlace && c.Failure != "" {
+	if c, inPlace := h.confirmedInPlace(); inPlace && c.Failure != "" {
 		reasons = append(reasons, "the confirmed services file cannot be forced: "+c.Failure+"; correct it, and run `syncagent services apply` again")
 	}
 	reasons = append(reasons, h.hiddenCopies(ctx)...)
