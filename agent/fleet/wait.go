@@ -368,7 +368,9 @@ func choose(all []*hostProgress, names []string, p *acl.Policy) (chosen []*hostP
 			return nil, &api.Error{Code: api.CodePrecondition, Message: fmt.Sprintf("no member %s that may read one of the paths", name),
 				Hint: "those that may: " + strings.Join(aliases, ", ")}
 		}
-		chosen = append(chosen, all[i])
+		if !slices.Contains(chosen, all[i]) {
+			chosen = append(chosen, all[i])
+		}
 	}
 	return chosen, nil
 }
