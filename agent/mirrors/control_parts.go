@@ -43,7 +43,7 @@ func (s *Set) checkOtherParts(ctx context.Context, title string, one controlled,
 		return nil
 	}
 	return api.Errorf(api.CodePrecondition, "mirror %s leaves out %s, which %s needs to take the same write, so nothing was done", title, path, host).
-		WithHint("run the command on %s, or without --all-hosts to force the change on this host only", host)
+		WithHint("run the command on a host that mirrors the whole write, or without --all-hosts on each host")
 }
 
 // writes returns a version of each write that the markers confirm.
