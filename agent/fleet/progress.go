@@ -74,7 +74,9 @@ func (q *Querier) readersOf(placed []progress.PathVersion) []*hostProgress {
 // follow asks all hosts at the same time how far they are, until enough reports true or ctx ends. Enough is called after each
 // answer, one call at a time.
 func (q *Querier) follow(ctx context.Context, hosts []*hostProgress, want progress.Stage, enough func() bool) {
-	askAll(ctx, hosts, enough, func(ctx context.Context, h *hostProgress) (progress.Progress, error) { return q.askWithinLimit(ctx, h, want) })
+	askAll(ctx, hosts, enough, func(ctx context.Context, h *hostProgress) (progress.Progress, error) {
+		return q.askWithinLimit(ctx, h, want)
+	})
 }
 
 // askAll is follow with any question.
