@@ -103,6 +103,6 @@ func namesOfHost(c *config.Config) (names []string) {
 
 // hostNames returns all names of this host. Some may be empty.
 func (s *Set) hostNames() []string {
-	alias, _ := s.name.see("") // Run keeps it up to date
+	alias, _ := s.names()
 	return slices.Concat([]string{alias}, s.otherNames)
 }

@@ -28,11 +28,11 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 		for _, dir := range []string{"nfs/a", "local", "above"} {
 			m := spec.NewMirror()
 			m.Name, m.Prefix, m.Dir = dir, "/p", filepath.Join(top, dir)
-			m.Include = []string{"*"} // so it is a directory, and this set needs no store
+			m.Include = []string{"*"} // so it is a directory, whatever the store has
 			c.Mirrors = append(c.Mirrors, m)
 		}
 		c.Templates = []config.TemplateConfig{{Name: "template", Source: "/t", FromStore: true, Destination: filepath.Join(top, "above/nfs/t")}}
-		set, err := NewSet(&config.Config{DataDir: c.DataDir}, Options{Alarms: alarm.New(quiet()), Log: quiet()})
+		set, err := NewSet(&config.Config{DataDir: c.DataDir}, Options{Store: shownBy(loneStore(t)), Alarms: alarm.New(quiet()), Log: quiet()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,13 +67,13 @@ func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		top, c, m, answers := t.TempDir(), config.Default(), spec.NewMirror(), make(chan struct{})
 		m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "local"), filepath.Join(top, "nfs")
-		m.Include = []string{"*"} // so it is a directory, and this set needs no store
+		m.Include = []string{"*"} // so it is a directory, whatever the store has
 		c.DataDir, c.Mirrors = filepath.Join(top, "data"), []config.MirrorConfig{m}
 		if err := errors.Join(os.Mkdir(m.TriggersDir, 0o700),
 			os.WriteFile(filepath.Join(m.TriggersDir, "t"), []byte(`{"path": "/p", "command": "true"}`), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		set := &Set{o: Options{Log: quiet()}, waves: &waves{}, config: &c}
+		set := &Set{o: Options{Store: shownBy(loneStore(t)), Log: quiet()}, waves: &waves{}, config: &c}
 		set.disk.lookUp = func(path string) {
 			if path == m.TriggersDir {
 				<-answers

@@ -22,7 +22,7 @@ func TestManyMirrors(t *testing.T) {
 	}
 	text.WriteString("mirrors:\n")
 	for i := range 5000 {
-		// With include it is a directory, and this set needs no store.
+		// With include it is a directory, whatever the store has.
 		fmt.Fprintf(text, "  - {prefix: /hosts/h%d/certs, dir: out/h%d, include: ['*'], owner: root, triggers_dir: triggers.d}\n", i, i)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "triggers.d"), 0o700); err != nil {
@@ -43,7 +43,7 @@ func TestManyMirrors(t *testing.T) {
 	}
 	c.MissingParts()
 	c.DataDir = filepath.Join(dir, "data")
-	set, err := NewSet(&c, Options{Alarms: alarm.New(quiet()), Log: quiet()})
+	set, err := NewSet(&c, Options{Store: shownBy(loneStore(t)), Alarms: alarm.New(quiet()), Log: quiet()})
 	if err != nil {
 		t.Fatal(err)
 	}

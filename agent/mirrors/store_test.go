@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"syncagent/acl"
+	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
 )
@@ -31,6 +32,11 @@ func loneStore(t *testing.T) *crdtstore.Store {
 		write(t, store, crdtstore.Op{Path: "/turn"})
 	}
 	return store
+}
+
+// shownBy returns a store as the mirrors of an agent see it.
+func shownBy(store *crdtstore.Store) staging.Store {
+	return staging.New(store, record.PublicKey{}, func() bool { return true }, nil)
 }
 
 // write makes one write, which must succeed.

@@ -11,7 +11,6 @@ import (
 	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
-	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
@@ -34,8 +33,7 @@ func TestFileWiderThanFileModeRaisesAnAlarmUntilItIsConfirmed(t *testing.T) {
 	alarms := alarm.New(quiet())
 	start := func() (set *Set, stop func()) {
 		c.Mirrors = []config.MirrorConfig{m}
-		shown := staging.New(store, record.PublicKey{}, func() bool { return true }, nil)
-		set, err := NewSet(&c, Options{Store: shown, CatchUp: NewCatchUp(), Alarms: alarms, Log: quiet()})
+		set, err := NewSet(&c, Options{Store: shownBy(store), CatchUp: NewCatchUp(), Alarms: alarms, Log: quiet()})
 		must(err)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
