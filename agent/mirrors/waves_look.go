@@ -134,6 +134,7 @@ func (g *waveGate) askOthers(ctx context.Context, now time.Time, change string, 
 	g.turn.Members(g.roster.readers)
 	g.turn.SetPaces(g.paces())
 	g.turn.SetDefinition(g.definition())
+	g.turn.SetRepairBeside(g.claims.repairsBeside(g.dir, writesOf(awaited)))
 	g.seeAskers(now)     // a host that has just asked this one was alive, and may have the change
 	g.setPasses(awaited) // a host that has signed that it runs the change need not be asked
 	g.seeRelayed(now)

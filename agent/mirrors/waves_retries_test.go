@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -90,6 +91,35 @@ func TestG14_RepairOfOneMirrorRetriesTheOtherOfItsApplication(t *testing.T) {
 					}
 				}
 			}, hostKind{service: name != "delete"})
+		})
+	}
+}
+
+// The canary passes a site that all hosts of the next step refuse. Each of them holds its key for the refusals of the others, and the
+// repair of its site waits for that key.
+func TestG14_HostsThatRefusedOnePartTogetherTakeTheOtherAfterTheRepair(t *testing.T) {
+	const picky = `[ -e "$1/lenient" ] || ! grep -qs picky "${SYNCAGENT_STAGED:-$1/out}/site"`
+	testkit.Slow(t)
+	t.Parallel()
+	for _, command := range []string{"check", "on_change"} {
+		t.Run(command, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				for _, h := range w.hosts {
+					h.adjust = append(h.adjust, func(settings map[string]any) {
+						settings[command], settings["hold"] = []string{"/bin/sh", "-c", picky, "sh", h.top}, "5s"
+					})
+					w.boot(h)
+				}
+				w.must(os.WriteFile(filepath.Join(w.hosts[0].top, "lenient"), nil, 0o600))
+				w.settleKeys(map[string]string{"site": "first"}, keyOp("for", "first"))
+				w.settleKeys(map[string]string{"site": "picky"}, keyOp("for", "new"))
+				w.settleKeys(map[string]string{"site": "new"})
+				for _, h := range w.hosts {
+					if h.keys() != "for=new" || h.state() != w.state() {
+						w.t.Errorf("after the repair %s, and the key %q", h, h.keys())
+					}
+				}
+			}, hostKind{rollback: true, second: true, service: command == "on_change"})
 		})
 	}
 }

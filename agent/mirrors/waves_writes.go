@@ -40,6 +40,9 @@ type claim struct {
 	// retries says that commands of the mirror have refused the writes, and that it tries them again with a repair: see waves_retries.go.
 	retries bool
 
+	// repairs are the writes with which the mirror has failed before the change that waits now.
+	repairs writeSet
+
 	// undecided are those of the writes that the gate had stopped before its present wait. A later change that waits may be no repair,
 	// and the mirror may end before the gate finds out.
 	undecided writeSet
@@ -130,6 +133,18 @@ func (all *claims) stops(p mirror.Planned) bool {
 	defer all.mu.Unlock()
 	for _, c := range all.byGate {
 		if c.held != "" && c.writes[p.Version.Write.String()] {
+			return true
+		}
+	}
+	return false
+}
+
+// repairsBeside reports whether another mirror than that of a gate has failed with one of some writes, and waits with what replaces it.
+func (all *claims) repairsBeside(gate string, writes writeSet) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for name, c := range all.byGate {
+		if mirrorOf(name) != mirrorOf(gate) && c.repairs.overlaps(writes) {
 			return true
 		}
 	}
@@ -263,14 +278,14 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 // withOtherGates returns the decision about a change, given the gate's own and its verdict. The first host waits only for one more look of
 // a gate that waits: the turns of both may depend on this one. Lacks has the change, and the versions that it skips.
 func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
-	mine := claim{writes: writesOf(lacks), ready: v.Take}
+	mine := claim{writes: writesOf(lacks), ready: v.Take, repairs: g.failedWrites()}
 	if v.Held {
 		mine.held, mine.by = own.brief, own.stoppedBy
 	} else if !v.Take && v.Step > 0 {
 		mine.asked = own.at
 	}
 	g.claims.set(g.dir, mine)
-	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks), g.failedWrites())
+	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks), mine.repairs)
 	outdated := g.awaitsLook(v, other)
 	switch {
 	case !blocked, v.Held:

@@ -42,7 +42,7 @@ func (t *Turn) addBlocker(now time.Time, o Blocker) {
 		}
 	}
 	known := h.answer.Kind == Healthy || h.answer.Kind == Refused || h.answer.wasDownBefore() || o.Earlier && h.refusal.Refused
-	if o.blames() && !known {
+	if o.blames() && !known && (!h.excused || h.answer.Kind != Waits) {
 		t.noteRefusal(now, h, o)
 	}
 }
@@ -65,6 +65,11 @@ func (t *Turn) Forgive(harmless func(Blocker) bool) {
 		}
 	}
 }
+
+// SetRepairBeside says whether another mirror of this host has refused a write of the change, and waits with a repair that the change goes
+// along with. Then the refusal of another host ends as soon as a repair waits there, too. If it lasted until that host is healthy, two
+// such hosts would wait for each other.
+func (t *Turn) SetRepairBeside(waits bool) { t.repairBeside = waits }
 
 func (t *Turn) noteRefusal(now time.Time, h *host, o Blocker) {
 	if !h.refusal.blames() {

@@ -42,8 +42,9 @@ type Turn struct {
 	last   Verdict
 	unused time.Time // since when the same host has left its turn unused
 
-	expiring   bool                // see SetExpiring
-	definition progress.Definition // see SetDefinition
+	expiring     bool                // see SetExpiring
+	repairBeside bool                // see SetRepairBeside
+	definition   progress.Definition // see SetDefinition
 
 	following
 	members   int         // see Members
@@ -81,6 +82,7 @@ type about struct {
 	hadNews    bool      // one of its answers had News
 	refusal    Blocker   // it refused the change, and has not been healthy since
 	blamed     time.Time // when that became known here
+	excused    bool      // see SetRepairBeside: it refuses nothing by its own word, whatever others remember
 
 	askedUnconnected bool      // it was not connected when it was last asked, and may have started since
 	blockedSince     time.Time // when its answers began to name the host that it now waits for
@@ -257,6 +259,8 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
 	case a.Kind == Waits && a.Path != "" && !h.refusal.Refused:
 		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Earlier: true, Path: a.Path, Grounds: a.Grounds})
+	case a.Kind == Waits && a.Path == "" && t.repairBeside:
+		h.refusal, h.excused = Blocker{}, true
 	case a.wasDownBefore():
 		h.refusal, h.exposed = Blocker{}, false
 	case a.Kind == NotParticipating:
