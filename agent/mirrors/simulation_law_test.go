@@ -109,9 +109,14 @@ type hostOutcome struct {
 func (w *world) outcomes() map[string]hostOutcome {
 	all := map[string]hostOutcome{}
 	for _, h := range w.started() {
-		o := hostOutcome{files: h.state() + " " + h.keys(), verdicts: h.verdicts(), runs: map[string][]string{}, interrupted: h.interrupted}
+		o := hostOutcome{files: h.state(), verdicts: h.verdicts(), runs: map[string][]string{}, interrupted: h.interrupted}
 		for _, log := range []string{"ran", "ran-keys"} { // a command that fails is repeated as time passes
 			o.runs[log] = slices.CompactFunc(h.saw(log), func(a, b string) bool { return a == b && fails(a) })
+		}
+		// The canary may or may not take the key of a site that it stops. wantWritesWhole requires that no other host does.
+		o.runs["ran-keys"] = slices.DeleteFunc(o.runs["ran-keys"], func(key string) bool { return strings.Contains(key, "stopped") })
+		if !strings.Contains(w.values["site"], "bad") {
+			o.files += " " + h.keys()
 		}
 		o.runs["checked"] = slices.DeleteFunc(h.saw("checked"), fails)
 		if h.ill() { // it tries its change again and again, after random delays
