@@ -251,12 +251,12 @@ func TestConfirmSkipsTheLockOnce(t *testing.T) {
 
 		c.forget()
 		c.editPolicy(func(text string) string { return text + "@a /app write\n" })
-		c.write("third")
+		c.depot.run("put", "/app/a/conf", "third")
 		c.wantRestarts()
 		c.wantText(c.a.run("mirror", "confirm", c.target(c.a), "--all-hosts"), "still wait for the restart lock")
 		c.wantRestarts()
 		c.switchOn(c.c)
-		c.awaitLoaded("third", c.members...)
+		c.awaitLoaded("third", c.a)
 	})
 }
 
