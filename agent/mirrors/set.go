@@ -206,7 +206,6 @@ func (s *Set) Run(ctx context.Context) error {
 	defer s.silence.contacts.save()
 	defer func() { s.keeper.close(s.o.Store.AgentTime()) }()
 	s.waits.save(s.o.Store.AgentTime()) // also a short run counts as the first
-	s.names()                           // for the definitions of the mirrors, before followName does it
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.runGroups(ctx) })
 	all.Go(func() error { s.waves.run(ctx); return nil })

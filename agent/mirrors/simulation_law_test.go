@@ -113,7 +113,7 @@ func (w *world) outcomes() map[string]hostOutcome {
 		for _, log := range []string{"ran", "ran-keys"} { // a command that fails is repeated as time passes
 			o.runs[log] = slices.CompactFunc(h.saw(log), func(a, b string) bool { return a == b && fails(a) })
 		}
-		// The canary may or may not take the key of a site that it stops. wantWritesWhole requires that no other host does.
+		// The canary may or may not take the key of a site that it stops. wantWritesWhole requires that at most one host has it.
 		o.runs["ran-keys"] = slices.DeleteFunc(o.runs["ran-keys"], func(key string) bool { return strings.Contains(key, "stopped") })
 		if !strings.Contains(w.values["site"], "bad") {
 			o.files += " " + h.keys()

@@ -259,7 +259,7 @@ func (t *Turn) note(now time.Time, h *host, a Answer) {
 		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Fault: a.Fault, Path: a.Path, Grounds: a.Grounds})
 	case a.Kind == Waits && a.Path != "" && !h.refusal.Refused:
 		t.noteRefusal(now, h, Blocker{Host: h.id, Refused: true, Earlier: true, Path: a.Path, Grounds: a.Grounds})
-	case a.Kind == Waits && a.Path == "" && t.repairBeside:
+	case a.Kind == Waits && a.Queued && a.Path == "" && t.repairBeside:
 		h.refusal, h.excused = Blocker{}, true
 	case a.wasDownBefore():
 		h.refusal, h.exposed = Blocker{}, false
