@@ -166,6 +166,8 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 			h.excuse(repairDuringProbe)
 		case h.replacesPartOf(other.app, other.fresh, slices.Concat(fresh, changed), other.restart.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
 			h.excuse(repairOfSameWrite)
+		case shareAWrite(h.repairedBy(other.app, other.fresh, other.restart.at), h.repairedBy(r.app, fresh, r.at)):
+			h.excuse(repairOfSameWrite) // both parts are repaired
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
 		default:
@@ -177,20 +179,29 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 // replacesPartOf reports whether an application gets some words in place of its part of the write of other words, which it did not run
 // well before a time.
 func (h *history) replacesPartOf(a *app, words, others []*word, until time.Duration) bool {
-	last := lastRun(those(h.book.all(), func(r appRun) bool { return r.at < until }), a, restartCommand)
 	hasBadPart := func(o *word) bool { // its repair may be a removal, which no word shows
 		return slices.ContainsFunc(o.deploy.change.bad(), func(p string) bool { return a.uses(p) && a.notices(o.deploy.change[p]) })
 	}
-	return slices.ContainsFunc(others, hasBadPart) || slices.ContainsFunc(words, func(w *word) bool {
+	return slices.ContainsFunc(others, hasBadPart) || shareAWrite(h.repairedBy(a, words, until), others)
+}
+
+// repairedBy returns the words in whose place an application gets some others, and which it did not run well before a time.
+func (h *history) repairedBy(a *app, words []*word, until time.Duration) (repaired []*word) {
+	last := lastRun(those(h.book.all(), func(r appRun) bool { return r.at < until }), a, restartCommand)
+	for _, w := range words {
 		for old := w.deploy.before[w.path]; old != nil && old.deploy != nil; old = old.deploy.before[w.path] {
 			if last.passed() && last.has(old) && !a.notices(old) {
-				return false
+				break
 			}
-			if slices.ContainsFunc(others, func(o *word) bool { return o.deploy == old.deploy }) {
-				return true
-			}
+			repaired = append(repaired, old)
 		}
-		return false
+	}
+	return repaired
+}
+
+func shareAWrite(words, others []*word) bool {
+	return slices.ContainsFunc(words, func(w *word) bool {
+		return slices.ContainsFunc(others, func(o *word) bool { return o.deploy == w.deploy })
 	})
 }
 
