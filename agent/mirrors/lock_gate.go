@@ -239,11 +239,8 @@ func isCheckOf(hosts map[wave.ID]bool, o wave.Blocker) bool {
 func isFailedCheck(o wave.Blocker) bool { return o.Refused && o.Grounds == progress.FailureCheck }
 
 // withOwnCheck returns the answer about some writes, given that a mirror with a lock may have gone past the failed check that stops another
-// mirror of this host. The host is trying these writes then. If it named that check, the next host would not wait for its hold.
+// mirror of this host. The host is trying these writes then. If it only named that check, the next host would not wait for its hold.
 func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.Answer {
-	if a.Kind != wave.Waits || !isFailedCheck(a.Obstacle) {
-		return a
-	}
 	asked := writesOf(writes)
 	wentPast := func(m state) bool {
 		isAsked := func(p progress.PathVersion) bool { return asked[p.Version.Write.String()] }
@@ -251,17 +248,36 @@ func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.
 		return checks && m.runs() && len(m.gate.queued) == 0 && slices.ContainsFunc(m.gate.Tried.list(), isAsked)
 	}
 	isStopped := func(m state) bool { return m.status.GetRestartLock() != "" && isFailedCheck(m.gate.last.blocker) }
-	if slices.ContainsFunc(mirrors, wentPast) && slices.ContainsFunc(mirrors, isStopped) {
+	switch {
+	case a.Kind == wave.Refused && a.Grounds == progress.FailureCheck: // it stays a refusal for the hosts outside the lock
+		now := time.Now()
+		for _, m := range mirrors {
+			if wentPast(m) && m.isBeforeEndOfHold(now) {
+				a.For = min(max(now.Sub(m.gate.Took), time.Millisecond), time.Minute) // as with triesFor, the asker must not give up
+			}
+		}
+	case a.Kind == wave.Waits && isFailedCheck(a.Obstacle) && slices.ContainsFunc(mirrors, wentPast) && slices.ContainsFunc(mirrors, isStopped):
 		return wave.Answer{Kind: wave.Tries, Partial: a.Partial}
 	}
 	return a
 }
 
+// isBeforeEndOfHold reports whether the commands of a mirror are at work on its last change, or have passed it less than a hold ago.
+func (s *state) isBeforeEndOfHold(now time.Time) bool {
+	if s.last.Result.Ended() {
+		return !finding{outcome: healthy, verdict: s.last}.isFinished(s.gate, now)
+	}
+	return s.last.Result == progress.ResultOpen && s.triesFor(now) > 0
+}
+
 // withoutCheckRefusal returns the answer of a host, given the hosts of checkedApart. If its own check has failed, or it stays behind
-// such a check, it takes no part for now.
+// such a check, it takes no part for now, unless another of its mirrors is still trying the write.
 func withoutCheckRefusal(host wave.ID, a wave.Answer, apart map[wave.ID]bool) wave.Answer {
 	own := wave.Blocker{Host: host, Refused: a.Kind == wave.Refused, Grounds: a.Grounds}
-	if isCheckOf(apart, own) || isCheckOf(apart, a.Obstacle) {
+	switch {
+	case isCheckOf(apart, own) && a.For > 0:
+		return wave.Answer{Kind: wave.Tries, Partial: a.Partial, For: a.For, Definition: a.Definition}
+	case isCheckOf(apart, own), isCheckOf(apart, a.Obstacle):
 		return wave.Answer{Kind: wave.NotParticipating, Queued: true}
 	}
 	return a

@@ -37,8 +37,10 @@ type Answer struct {
 	Path    string               // Refused: the file at fault. Waits: it has refused that part of the change before the rest came
 	Grounds progress.FailureKind // With Path. NotParticipating: its service is down, since it tried a part of the change (FailureUnclear) or before that
 
-	For   time.Duration // Healthy, Tries: since how long at least; 0: the asking host measures it
-	Hosts int           // Healthy: Verdict.Hosts of when it took the change
+	// For says since how long at least it is Healthy or Tries; 0: the asking host measures it. Refused by a check: since how long another
+	// mirror with a restart lock tries the same write; 0: none does.
+	For   time.Duration
+	Hosts int // Healthy: Verdict.Hosts of when it took the change
 
 	Queued   bool    // Waits: it has the change, and will take it when its turn comes. NotParticipating: it may ask for another turn at any time
 	Obstacle Blocker // Waits: Verdict.Obstacle there

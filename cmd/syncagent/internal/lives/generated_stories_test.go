@@ -338,3 +338,14 @@ func TestG17_LockWithoutWavesWaitsForNoHold(t *testing.T) {
 		h.write("web/conf", 15*time.Second)
 	})
 }
+
+// A failed check lets the next host run its own. The other mirror has loaded the certificate, whose hold must end first.
+func TestG17_FailedCheckCutsTheHoldOfNoOtherMirrorShort(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("mirror of the shared certificate", "1,all", "check lock rollback"),
+		programOf("mirror of all roles' files", "1,all", "check lock rollback service"),
+	}}}, "", func(h *history) {
+		h.write("certs/cert web/conf=typo", 30*time.Second)
+		h.write("web/conf", 0)
+	})
+}
