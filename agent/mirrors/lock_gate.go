@@ -252,7 +252,7 @@ func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.
 	case a.Kind == wave.Refused && a.Grounds == progress.FailureCheck: // it stays a refusal for the hosts outside the lock
 		now := time.Now()
 		for _, m := range mirrors {
-			if wentPast(m) && m.isBeforeEndOfHold(now) {
+			if wentPast(m) && m.isBeforeEndOfHold(asked, now) {
 				a.For = min(max(now.Sub(m.gate.Took), time.Millisecond), time.Minute) // as with triesFor, the asker must not give up
 			}
 		}
@@ -262,12 +262,18 @@ func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.
 	return a
 }
 
-// isBeforeEndOfHold reports whether the commands of a mirror are at work on its last change, or have passed it less than a hold ago.
-func (s *state) isBeforeEndOfHold(now time.Time) bool {
-	if s.last.Result.Ended() {
-		return !finding{outcome: healthy, verdict: s.last}.isFinished(s.gate, now)
-	}
-	return s.last.Result == progress.ResultOpen && s.triesFor(now) > 0
+// isBeforeEndOfHold reports whether a mirror has a file of some writes in place, and its commands are at work on it or have passed it
+// less than a hold ago. It looks only at the files that the mirror was asked about.
+func (s *state) isBeforeEndOfHold(writes writeSet, now time.Time) bool {
+	return slices.ContainsFunc(s.files, func(f fileState) bool {
+		switch {
+		case !writes[f.Version.Write.String()]:
+			return false
+		case f.Verdict.Result.Ended():
+			return f.Verdict.InTurn && !finding{outcome: healthy, verdict: f.Verdict}.isFinished(s.gate, now)
+		}
+		return f.Verdict.Result == progress.ResultOpen && s.triesFor(now) > 0
+	})
 }
 
 // withoutCheckRefusal returns the answer of a host, given the hosts of checkedApart. If its own check has failed, or it stays behind

@@ -166,7 +166,7 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 			h.excuse(repairDuringProbe)
 		case h.replacesPartOf(other.app, other.fresh, slices.Concat(fresh, changed), other.restart.at) || h.replacesPartOf(r.app, fresh, other.fresh, r.at):
 			h.excuse(repairOfSameWrite)
-		case shareAWrite(h.repairedBy(other.app, other.fresh, other.restart.at), h.repairedBy(r.app, fresh, r.at)):
+		case shareAWrite(h.repairedBy(other.app, other.fresh, other.restart.at), those(h.repairedBy(r.app, fresh, r.at), isOfBadWrite)):
 			h.excuse(repairOfSameWrite) // both parts are repaired
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
@@ -198,6 +198,8 @@ func (h *history) repairedBy(a *app, words []*word, until time.Duration) (repair
 	}
 	return repaired
 }
+
+func isOfBadWrite(w *word) bool { return len(w.deploy.change.bad()) > 0 }
 
 func shareAWrite(words, others []*word) bool {
 	return slices.ContainsFunc(words, func(w *word) bool {

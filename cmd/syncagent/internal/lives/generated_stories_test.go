@@ -346,6 +346,11 @@ func TestG17_FailedCheckCutsTheHoldOfNoOtherMirrorShort(t *testing.T) {
 		programOf("mirror of all roles' files", "1,all", "check lock rollback service"),
 	}}}, "", func(h *history) {
 		h.write("certs/cert web/conf=typo", 30*time.Second)
+		for _, a := range those(h.apps(), func(a *app) bool { return a.uses(path.Join(appsPrefix, "web/conf")) }) {
+			if !lastRun(h.book.all(), a, checkCommand).failed() {
+				h.breach("the lock", "%s has not run its own check after the hold", a)
+			}
+		}
 		h.write("web/conf", 0)
 	})
 }
