@@ -98,7 +98,9 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 		h.breach("the lock", "%v came while %s was down from its restart at %v", r, down[0].app, down[0].restart.at)
 	case len(fresh) == 0 && a.upAt > 0 && r.at < a.upAt+jitter:
 		h.excuse(unbrokenLock)
-	case len(fresh) == 0 && h.failedResumedProbe(a, rivals):
+	case len(fresh) == 0 && a.wellAt == forever && h.wasStoppedInHold(a, rivals, troubleKind.stopsAgent): // its probe has failed since
+		h.excuse(resumedProbe)
+	case slices.Equal(r.words, a.restart.words) && h.wasStoppedInHold(a, rivals, func(k troubleKind) bool { return k == servicesOff }):
 		h.excuse(resumedProbe)
 	case h.lostLease(a.app, a.restart, r.at):
 		h.excuse(expirySkipsCheck)
@@ -107,12 +109,12 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 	}
 }
 
-// failedResumedProbe reports whether the agent has stopped during the hold of an application, whose probe has failed afterwards. The lock
-// outlasts such a stop, so no other host may have restarted meanwhile.
-func (h *history) failedResumedProbe(a *lockedApp, rivals []*lockedApp) bool {
+// wasStoppedInHold reports whether a kind of trouble has stopped the mirror of an application during its hold. The lock outlasts such a
+// stop, so no other host may have restarted meanwhile.
+func (h *history) wasStoppedInHold(a *lockedApp, rivals []*lockedApp, stops func(troubleKind) bool) bool {
 	gaveLock := slices.ContainsFunc(rivals, func(other *lockedApp) bool { return other.restart.at > a.restart.at })
-	stopped := a.upAt >= a.restart.at && h.troubled(a.node, a.upAt, a.upAt+a.hold+jitter, troubleKind.stopsAgent)
-	return a.probe && a.wellAt == forever && stopped && !gaveLock
+	stopped := a.upAt >= a.restart.at && h.troubled(a.node, a.upAt, a.upAt+a.hold+jitter, stops)
+	return a.probe && stopped && !gaveLock
 }
 
 // judgeAbsence requires that a host does not take the lock for a write that came after another host fell silent or was marked.
