@@ -234,6 +234,11 @@ func recoveredInRollback(runs []appRun, i int) bool {
 		return false
 	}
 	rollback := runs[i+1:]
+	if a := runs[i].app; a.probe && !a.rollback { // the probe of the old files ignores failures for a hold, in which their command is repeated
+		for len(rollback) > 1 && rollback[0].failed() && rollback[1].command == restartCommand && rollback[1].at < runs[i+1].at+a.hold {
+			rollback = rollback[1:]
+		}
+	}
 	next := slices.IndexFunc(rollback[1:], func(r appRun) bool { return r.command == restartCommand })
 	if next >= 0 {
 		rollback = rollback[:1+next]

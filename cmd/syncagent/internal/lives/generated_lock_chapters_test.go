@@ -76,7 +76,11 @@ func (h *history) requireRepairPasses(holder *app) {
 		if holder.uses(w.path) {
 			continue
 		}
-		h.perform(&deploy{change: change, way: "batch"})
+		d := &deploy{change: change, way: "batch"}
+		h.perform(d)
+		if !mate.isChangedBy(d) { // an override hides the value
+			continue
+		}
 		h.seen.add("judged", "writes for another mirror of a failing holder")
 		if h.awaitRun(func(r appRun) bool { return r.app == mate && r.has(w) }) == nil {
 			h.breach("the lock", "%s fails, and keeps %s from %v", holder, mate, w)

@@ -208,6 +208,7 @@ func (h *history) requireStop(d *deploy, turns []turn, until time.Duration) {
 // requireWholeWrite requires that the mirrors with waves of one host take a write together, or not at all.
 func (h *history) requireWholeWrite(d *deploy, turns []turn, until time.Duration) {
 	inWaves := func(a *app) bool { return a.waves != "" && a.hasCommands() && !a.lock && a.isChangedBy(d) }
+	isOvertaken := slices.ContainsFunc(h.deploys, func(next *deploy) bool { return next.began == until && !next.fromRest })
 	for _, t := range those(turns, func(t turn) bool { return inWaves(t.app) && t.began+2*reaction < until }) {
 		stopsMidway := func(o turn) bool {
 			return o.began < t.began+reaction && o.suffersFrom(d.after()) && o.began > t.began-reaction/2
@@ -219,7 +220,12 @@ func (h *history) requireWholeWrite(d *deploy, turns []turn, until time.Duration
 		for _, other := range those(t.node.apps, func(a *app) bool { return a != t.app && inWaves(a) }) {
 			h.seen.add("judged", "writes for two mirrors of a host")
 			hasBegun := slices.ContainsFunc(turns, func(o turn) bool { return o.app == other })
-			if !hasBegun && h.refusedAt(d, t, until) == forever && !h.failedWithoutChange(t, until) {
+			isCanary := !slices.ContainsFunc(turns, func(o turn) bool { return o.program == t.program && o.began < t.began })
+			switch {
+			case hasBegun || h.refusedAt(d, t, until) < forever || h.failedWithoutChange(t, until):
+			case isCanary && isOvertaken && !h.isHarmful(d.after()):
+				h.seen.add("no law applies", "the rest of a good write on a canary, if the next write comes before its turn")
+			default:
 				h.breach("pace", "%s has taken its part of a write at %v, and %s has not", t.app, t.began, other)
 			}
 		}
@@ -268,7 +274,8 @@ func (h *history) hasWavesToItself(d *deploy, a *app) bool {
 		if other.program == a.program {
 			return !other.isChangedBy(d) || len(those(d.change.paths(), other.uses)) != len(those(d.change.paths(), a.uses))
 		}
-		return slices.ContainsFunc(d.change.paths(), other.uses) && (other.role == a.role || h.isHarmful(d.after()))
+		sharesSteps := other.waves == a.waves && slices.ContainsFunc(those(d.change.paths(), a.uses), other.uses)
+		return slices.ContainsFunc(d.change.paths(), other.uses) && (other.role == a.role || sharesSteps || h.isHarmful(d.after()))
 	}
 	return !a.lock && !h.isLikeNoOther(a) && !slices.ContainsFunc(h.apps(), isInTheWay)
 }
