@@ -49,6 +49,7 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 		f.presumed = q.rollouts && f.rendered && !record.AnyCovers(one.template.UsedPaths(), q.Path)
 		files = append(files, f)
 	}
+	var held fleet.MirrorProgress // a mirror may hold a version only because another one has refused it, whose fault then says more
 	for _, f := range files {
 		if !f.mirrored || (q.rollouts && !f.rollouts) {
 			continue
@@ -60,9 +61,13 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 		if f.presumed && !isAwaited() { // a rollout gives such a host a moment, and then leaves it out of the step
 			reached.Fault = cmp.Or(reached.Fault, "mirror "+f.name+": its template has not been rendered yet")
 		}
-		all = slowest(all, reached)
+		if f.Kind.Holds() {
+			held = slowest(held, reached)
+		} else {
+			all = slowest(all, reached)
+		}
 	}
-	return all
+	return slowest(all, held)
 }
 
 // namedFile is a fileState with what --wait needs of its mirror's state. All of that would cost too much for each of many paths.
