@@ -101,6 +101,7 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest, purpose *Purpose) (
 		l.wake.Notify()
 	}
 	u.fails, u.seen = r.GetFails(), time.Now()
+	u.hasFailed = u.mayBeDown() && (u.hasFailed || u.fails)
 	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.grant}
 	if !granted {
 		answer.Why, answer.Blocked = l.why, l.blockedByOther

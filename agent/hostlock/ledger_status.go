@@ -48,10 +48,19 @@ func (b *ledger) Watch(prefix string, d time.Duration) {
 // HoldsAndFails reports whether this host blocks a lock until a repair comes, because a command or a probe fails. With anyLock, all locks
 // of the host count, whatever the prefix.
 func (b *ledger) HoldsAndFails(prefix string, anyLock bool) bool {
+	return b.anyHolder(prefix, anyLock, func(u *userRecord) bool { return u.fails })
+}
+
+// HoldsSinceFailure is HoldsAndFails for a caller that asks only once. It is also true while the command is being tried again.
+func (b *ledger) HoldsSinceFailure(prefix string, anyLock bool) bool {
+	return b.anyHolder(prefix, anyLock, func(u *userRecord) bool { return u.hasFailed })
+}
+
+func (b *ledger) anyHolder(prefix string, anyLock bool, is func(*userRecord) bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range b.byPrefix {
-		if (anyLock || l.prefix == prefix) && l.anyUser(func(u *userRecord) bool { return u.mayBeDown() && u.fails }) {
+		if (anyLock || l.prefix == prefix) && l.anyUser(func(u *userRecord) bool { return u.mayBeDown() && is(u) }) {
 			return true
 		}
 	}

@@ -77,6 +77,8 @@ type userRecord struct {
 	wants bool
 	// fails says that the user's last request reported a failed command or probe.
 	fails bool
+	// hasFailed says that it has reported one since it got the lock. Unlike fails, it lasts while the user tries again.
+	hasFailed bool
 	// purpose is that of the user's last request. It is never nil.
 	purpose *Purpose
 	// seen is when the user last sent a request, or was otherwise known to exist.

@@ -301,9 +301,9 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Wav
 		if m.status.GetRestartLock()+m.status.GetLockWait() == "" {
 			continue
 		}
-		path, concerned := s.firstBelow(m.status.GetPrefix(), paths, mayRead)
+		path, concerned := s.firstBelow(slices.Concat(m.uses, []string{m.status.GetPrefix()}), paths, mayRead)
 		lock := m.lockState()
-		if concerned && s.waves.locks.HoldsAndFails(lock.prefix, lock.anyLock) {
+		if concerned && s.waves.locks.HoldsSinceFailure(lock.prefix, lock.anyLock) {
 			answer.Activity.FailingHolder = true
 		}
 		if why := restartlock.Narrow(m.status.GetLockWait(), mayRead); concerned && why != "" {
@@ -316,8 +316,8 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Wav
 	return answer
 }
 
-// firstBelow returns the first readable path below a prefix that is among some paths, or that their rollout changes.
-func (s *Set) firstBelow(prefix string, paths []string, mayRead func(path string) bool) (path string, found bool) {
+// firstBelow returns the first readable path below some prefixes that is among some paths, or that their rollout changes.
+func (s *Set) firstBelow(prefixes, paths []string, mayRead func(path string) bool) (path string, found bool) {
 	var asked []progress.PathVersion
 	for _, path := range paths {
 		if record.CheckPath(path) == nil && mayRead(path) {
@@ -325,7 +325,7 @@ func (s *Set) firstBelow(prefix string, paths []string, mayRead func(path string
 		}
 	}
 	for _, target := range s.targetsOf(asked) {
-		if record.Covers(prefix, target.Path) && mayRead(target.Path) {
+		if record.AnyCovers(prefixes, target.Path) && mayRead(target.Path) {
 			return target.Path, true
 		}
 	}

@@ -354,3 +354,22 @@ func TestG17_FailedCheckCutsTheHoldOfNoOtherMirrorShort(t *testing.T) {
 		h.write("web/conf", 0)
 	})
 }
+
+// The value lies outside the prefix of the template, and its repair comes while the holder tries it once more.
+func TestG17_FailingHolderGetsARolloutFirstAlsoDuringARetry(t *testing.T) {
+	const defaults = "/cfg/templates/web/defaults"
+	p := programOf("stored template with an override", "", "lock rollback")
+	p.restartTakes = 2 * time.Second
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
+		change := h.changeOf(defaults + "=crash")
+		bad := change[defaults]
+		bad.victim, bad.ruins = "web2", bad.number+1
+		h.perform(&deploy{change: change, way: "batch"})
+		holder := h.awaitFailure()
+		failed := h.book.now()
+		if h.awaitRun(func(r appRun) bool { return r.app == holder && r.at > failed && r.has(bad) }) == nil {
+			h.breach("progress", "%s does not try %v again", holder, bad)
+		}
+		h.rollOut(defaults, "/cfg/templates/web", "1,all")
+	})
+}
