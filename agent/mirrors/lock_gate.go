@@ -267,7 +267,7 @@ func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.
 func (s *state) isBeforeEndOfHold(writes writeSet, now time.Time) bool {
 	return slices.ContainsFunc(s.files, func(f fileState) bool {
 		switch {
-		case !writes[f.Version.Write.String()]:
+		case f.Missing, !writes[f.Version.Write.String()]: // a template also names the versions of a text that it has refused
 			return false
 		case f.Verdict.Result.Ended():
 			return f.Verdict.InTurn && !finding{outcome: healthy, verdict: f.Verdict}.isFinished(s.gate, now)
