@@ -17,7 +17,7 @@ func TestLicensesAreThoseOfTheLinkedModules(t *testing.T) {
 	files := fstest.MapFS{}
 	for name, text := range map[string]string{
 		"licenses.sh": read(t, "licenses.sh"),
-		"go.mod": "module app\ngo 1.26\nrequire (\nexample.com/used v1.0.0\nexample.com/unused v1.0.0\ngolang.org/x/sys v1.0.0\n)\n" +
+		"go.mod": "module app\ngo 1.27\nrequire (\nexample.com/used v1.0.0\nexample.com/unused v1.0.0\ngolang.org/x/sys v1.0.0\n)\n" +
 			"replace (\nexample.com/used => ./used\nexample.com/unused => ./unused\ngolang.org/x/sys => ./sys\n)\n",
 		"main.go":          "package main\nimport _ \"example.com/used\"\nfunc main() {}\n",
 		"LICENSE":          "our terms",

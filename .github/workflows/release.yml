@@ -19,7 +19,7 @@ jobs:
       - run: tools/release.sh check "$GITHUB_REF_NAME"
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # the newest patch, because the packages contain its standard library
+          go-version: 1.27.x # the newest patch, because the packages contain its standard library
           check-latest: true
           cache: false # nothing that another workflow has compiled gets into a package
       - run: sudo apt-get update && sudo apt-get install -y rpm

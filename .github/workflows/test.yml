@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # the newest patch; go.mod names the oldest that works
+          go-version: 1.27.x # the newest patch; go.mod names the oldest that works
           check-latest: true
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, without which the tests of checks are skipped

@@ -51,7 +51,7 @@ func TestHelpScreens(t *testing.T) {
 		if last := lines[len(lines)-1]; last != "Manual: "+cli.ManualDir+cli.ManualLink(cmd) {
 			t.Errorf("%s ends in %q", name, last)
 		}
-		for line := range strings.Lines(cmd.LocalFlags().FlagUsages() + cmd.InheritedFlags().FlagUsages()) {
+		for line := range strings.Lines(cli.FlagUsages(cmd.LocalFlags()) + cli.FlagUsages(cmd.InheritedFlags())) {
 			same := func(l string) bool { return slices.Equal(strings.Fields(l), strings.Fields(line)) }
 			if !slices.ContainsFunc(lines, same) {
 				t.Errorf("%s lacks the line %q", name, line)

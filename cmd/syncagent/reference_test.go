@@ -73,11 +73,11 @@ Every [command](#commands) with its flags and special rules, and every [setting]
 		fmt.Fprintf(&b, "- **%s** %s\n", group.Title, strings.Join(links, ", "))
 	}
 	b.WriteString("\n")
-	fmt.Fprintf(&b, "%s\n\nThese flags work with every command:\n\n```\n%s```\n\n", cli.Conventions, root.PersistentFlags().FlagUsages())
+	fmt.Fprintf(&b, "%s\n\nThese flags work with every command:\n\n```\n%s```\n\n", cli.Conventions, cli.FlagUsages(root.PersistentFlags()))
 	notes := referenceNotes(t)
 	for _, cmd := range cli.AllCommands(root)[1:] {
 		fmt.Fprintf(&b, "### %s\n\n```\n%s\n\n%s\n", cmd.CommandPath(), cli.Description(cmd), strings.Join(cli.UsageLines(cmd), "\n"))
-		fmt.Fprintf(&b, "%s```\n\n", cmd.LocalFlags().FlagUsages())
+		fmt.Fprintf(&b, "%s```\n\n", cli.FlagUsages(cmd.LocalFlags()))
 		link := cli.ManualLink(cmd)
 		page, _, _ := strings.Cut(link, "#")
 		if note := notes[cmd.CommandPath()]; note != "" {

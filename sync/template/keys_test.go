@@ -50,7 +50,7 @@ func TestDatacenterInAKeyIsAnError(t *testing.T) {
 
 		`{{ keyOrDefault "db/none@dc1" "5" }} {{ len (ls "none@dc1") }}`:                       "5 0",
 		`{{ key "users/bob@example.com" }} {{ keyOrDefault "users/ann@example.com" "guest" }}`: "admin guest",
-		`{{ key "units/getty@tty1" }}`:                                                         "on",
+		`{{ key "units/getty@tty1" }}`: "on",
 	} {
 		got := renderOrError(t, Template{Text: text}, store)
 		if strings.Contains(got, "the store has no datacenters") {

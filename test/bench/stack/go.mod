@@ -1,6 +1,6 @@
 module syncagent/test/bench/stack
 
-go 1.26.6
+go 1.27.0
 
 require (
 	github.com/ipfs/boxo v0.43.0

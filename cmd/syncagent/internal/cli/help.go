@@ -84,7 +84,7 @@ func printHelp(w *Output, cmd *cobra.Command) {
 	case w.IsTerminal():
 		fmt.Fprint(w, "\nGlobal flags, such as --output, --timeout and --server: syncagent help\n")
 	default:
-		fmt.Fprintf(w, "\nGlobal Flags:\n%s\n", cmd.InheritedFlags().FlagUsages())
+		fmt.Fprintf(w, "\nGlobal Flags:\n%s\n", FlagUsages(cmd.InheritedFlags()))
 	}
 	fmt.Fprintf(w, "Manual: %s%s\n", ManualDir, ManualLink(cmd))
 }
@@ -126,7 +126,20 @@ func printFlags(w io.Writer, cmd *cobra.Command) {
 			set.AddFlag(f)
 		}
 		if set.HasAvailableFlags() {
-			fmt.Fprintf(w, "\n%s:\n%s", title, set.FlagUsages())
+			fmt.Fprintf(w, "\n%s:\n%s", title, FlagUsages(&set))
 		}
 	}
+}
+
+// FlagUsages is pflag's list of some flags, without the "[=true|false]" that it adds to every switch.
+func FlagUsages(flags *pflag.FlagSet) string {
+	var shown pflag.FlagSet
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{f.Value} // hides the method by which pflag knows a switch
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsages()
 }
