@@ -3,6 +3,7 @@ package convert
 import (
 	"bufio"
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"io"
@@ -80,6 +81,8 @@ func explainJSON(err error) error {
 	var wrong *json.UnmarshalTypeError
 	var syntax *json.SyntaxError
 	switch {
+	case errors.As(err, new(base64.CorruptInputError)): // first, because it comes inside an UnmarshalTypeError
+		return errorf(`"value_base64": not base64`)
 	case errors.As(err, &wrong):
 		kind, _, _ := strings.Cut(wrong.Value, " ")
 		if wrong.Field == "" {
@@ -90,8 +93,6 @@ func explainJSON(err error) error {
 		return errorf("not JSON, at byte %d", syntax.Offset)
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errorf("not JSON: the line ends in the middle").WithHint("each object must be on one line, as `jq -c . FILE` prints it")
-	case strings.Contains(err.Error(), "base64"):
-		return errorf(`"value_base64": not base64`)
 	}
 	return errorf("%s", strings.TrimPrefix(err.Error(), "json: ")) // an unknown field
 }

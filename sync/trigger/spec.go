@@ -233,8 +233,9 @@ func explain(err error, text []byte) error {
 	}
 	switch {
 	case bad:
-		read := text[:max(syntax.Offset-1, 0)]
-		r, _ := utf8.DecodeRune(text[len(read):])
+		read := text[:min(int(syntax.Offset), len(text))] // it ends with the wrong character
+		r, size := utf8.DecodeLastRune(read)
+		read = read[:len(read)-size]
 		return fmt.Errorf(`bad json: line %d: unexpected %q; want JSON such as {"path": "/certs", "command": "true"}`, bytes.Count(read, []byte("\n"))+1, r)
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("bad json: it is cut off")
