@@ -124,7 +124,7 @@ func (d *document) statement(i int, word string) []field {
 
 // last returns the number of the last line that begins with word, and second if that is not empty; -1 if there is none.
 func (d *document) last(word, second string) int {
-	for i := len(d.lines) - 1; i >= 0; i-- {
+	for i := range slices.Backward(d.lines) {
 		f := d.statement(i, word)
 		if f != nil && (second == "" || len(f) > 1 && f[1].text == second) {
 			return i

@@ -24,7 +24,7 @@ func TestInitialPolicy(t *testing.T) {
 		t.Error("the first host cannot do everything, or more")
 	}
 	narrowed := text // what the comment advises must be valid
-	for _, line := range strings.Split(string(text), "\n") {
+	for line := range strings.SplitSeq(string(text), "\n") {
 		if rule, ok := strings.CutPrefix(line, "#   "); ok {
 			rule, _, _ = strings.Cut(strings.Replace(rule, "NAME", "web1", 1), "    each")
 			narrowed = append(narrowed, strings.Join(strings.Fields(rule)[:3], " ")+"\n"...)

@@ -49,7 +49,7 @@ func (f *File) Lacks(from *File) (l Lasting) {
 		if revoked[r.Key] || retired && !at.After(r.Until) {
 			continue
 		}
-		one := Retirement{Identity: Identity{Alias: cmp.Or(f.AliasOf(r.Key), from.AliasOf(r.Key)), Key: r.Key}, Until: r.Until}
+		one := Retirement{Alias: cmp.Or(f.AliasOf(r.Key), from.AliasOf(r.Key)), Key: r.Key, Until: r.Until}
 		invites := slices.ContainsFunc(invitations, func(i Invitation) bool { return i.Key == r.Key }) // such a key writes no values
 		if !named[r.Key] && !invites {
 			one.adopt = f.adoption(one.Identity, from)

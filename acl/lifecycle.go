@@ -262,7 +262,7 @@ func (d *document) replaceIdentity(key record.PublicKey, line string) int {
 
 // remove deletes the statements whose first value is this.
 func (d *document) remove(word, value string) {
-	for i := len(d.lines) - 1; i >= 0; i-- {
+	for i := range slices.Backward(d.lines) {
 		if f := d.statement(i, word); len(f) > 1 && f[1].text == value {
 			d.lines = slices.Delete(d.lines, i, i+1)
 		}

@@ -3,6 +3,7 @@ package acl
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ type model struct {
 
 func newModel(text string) model {
 	m := model{keys: map[string]record.PublicKey{}}
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		f := strings.Fields(line)
 		if len(f) == 0 {
 			continue
@@ -45,10 +46,8 @@ func (m model) stands(subject, alias string) bool {
 	}
 	for _, f := range m.lines {
 		if f[0] == "group" && f[1] == subject {
-			for _, member := range f[2:] {
-				if member == alias {
-					return true
-				}
+			if slices.Contains(f[2:], alias) {
+				return true
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func TestCommandsOfTheAgentWorkAsThoseOfAService(t *testing.T) {
 			{Name: "a", Prefix: "/m", Dir: out + "/a", Mode: "pull", ChangeConfig: change},
 			{Name: "b", Prefix: "/m", Dir: out + "/b", Mode: "pull", ChangeConfig: change},
 		}
-		c.Templates = []agent.TemplateConfig{{Source: "/m/x", FromStore: true, Destination: out + "/t/text", ChangeConfig: agent.ChangeConfig{OnChange: change.OnChange}}}
+		c.Templates = []agent.TemplateConfig{{Source: "/m/x", FromStore: true, Destination: out + "/t/text", OnChange: change.OnChange}}
 	})
 	if err := a.put("/m/x", "1"); err != nil {
 		t.Fatal(err)

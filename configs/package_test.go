@@ -126,7 +126,7 @@ func standInTree(t *testing.T) string {
 		"docs/a.png":    "picture",
 		"docs/a.svg":    "<svg/>",
 	}
-	for _, name := range strings.Fields("README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE bin/syncagent-licenses.txt agent/api/v1/syncagent.proto") {
+	for name := range strings.FieldsSeq("README.md CHANGELOG.md ARCHITECTURE.md SECURITY.md LICENSE bin/syncagent-licenses.txt agent/api/v1/syncagent.proto") {
 		files[name] = "text"
 	}
 	for name, text := range files {

@@ -16,8 +16,7 @@ func TestG12_TenThousandWatchersMissNothing(t *testing.T) {
 	n := newTestNet(t, 1)
 	a := n.start("a", nil)
 	a.apply(n.openPolicy())
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ctx := t.Context()
 	var ready, done sync.WaitGroup
 	ready.Add(watchers)
 	var gaps atomic.Int64

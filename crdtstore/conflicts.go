@@ -152,7 +152,7 @@ func (n *Snapshot) gist(s *view.Slot) view.Gist {
 
 func (n *Snapshot) conflictOf(path string, l view.Loss) conflict.Conflict {
 	lost := n.gist(l.Loser)
-	c := conflict.Conflict{ID: conflict.ID{Path: path, Other: l.Loser.Version}, Elsewhere: !lost.Known || !l.Loser.Holds()}
+	c := conflict.Conflict{Path: path, Other: l.Loser.Version, Elsewhere: !lost.Known || !l.Loser.Holds()}
 	switch {
 	case lost.Removal:
 		c.Kind = conflict.RemovalToEdit

@@ -50,7 +50,7 @@ func (w *waitingHosts) add(key record.PublicKey, name, addr string) {
 		if len(w.all) >= maxWaiting {
 			w.makeRoom()
 		}
-		one = &waitingHost{Waiting: Waiting{Key: key, Since: now}}
+		one = &waitingHost{Key: key, Since: now}
 		w.all[key] = one
 	}
 	one.Name, one.Addr, one.last = cmp.Or(name, one.Name), addr, now

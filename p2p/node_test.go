@@ -44,7 +44,7 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	taken := strings.Split(n.Addrs()[0], "/p2p/")[0]
+	taken, _, _ := strings.Cut(n.Addrs()[0], "/p2p/")
 	if _, err := New(Options{Key: testKey(t), Network: testNetwork, Listen: []string{taken}}); !errors.Is(err, ErrPortInUse) {
 		t.Errorf("second agent on %s: error %v", taken, err)
 	}

@@ -205,8 +205,8 @@ func TestSlowSyncThatBringsNothingRestsOnlyInALargeNetwork(t *testing.T) {
 }
 
 func TestSyncYieldsLaterToAPeerWithTheSameBlocks(t *testing.T) {
-	busy := &session{id: "busy", role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}, syncState: syncState{syncing: true}}}
-	other := &session{id: "other", role: member, peerState: peerState{hasDigest: true, digest: [32]byte{1}}}
+	busy := &session{id: "busy", role: member, hasDigest: true, digest: [32]byte{1}, syncing: true}
+	other := &session{id: "other", role: member, hasDigest: true, digest: [32]byte{1}}
 	other.requestSync(true)
 	sy := &syncer{replica: newFake(testKey(t), nil), sessions: tableOf(busy, other), past: newPastDigests()}
 	if sy.shouldYield(busy, syncSlice) || !sy.shouldYield(busy, sameSlice) {

@@ -78,7 +78,7 @@ func checkGuarantees(tree fs.FS) (faults []string, err error) {
 
 // numbers returns the guarantees whose numbers a test bears, as in TestG4_G10_Name.
 func numbers(test string) (all []string) {
-	for _, part := range strings.Split(strings.TrimPrefix(test, "Test"), "_") {
+	for part := range strings.SplitSeq(strings.TrimPrefix(test, "Test"), "_") {
 		if !number.MatchString(part) {
 			break
 		}

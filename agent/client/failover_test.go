@@ -107,14 +107,14 @@ func TestClientMovesOn(t *testing.T) {
 
 // A call that changes something is never made twice. Of those that read, clients repeat all that the .proto lets them.
 func TestRepeatable(t *testing.T) {
-	changes := strings.Fields(`KV/Put KV/Delete KV/Batch KV/Restore KV/Upload Writes/Many Agent/PausePeers Agent/ResumePeers Agent/Reload Agent/ConfirmMirror
+	changes := strings.FieldsSeq(`KV/Put KV/Delete KV/Batch KV/Restore KV/Upload Writes/Many Agent/PausePeers Agent/ResumePeers Agent/Reload Agent/ConfirmMirror
 		Agent/Scrub Agent/ResetClock Mirrors/ResetMirror Storage/Compact Policy/Apply Newer/Call`)
-	for _, call := range changes {
+	for call := range changes {
 		if repeatable("/syncagent.v1." + call) {
 			t.Errorf("%s can be made twice", call)
 		}
 	}
-	for _, call := range strings.Fields("KV/Get KV/Relay Agent/Status Mirrors/ReportMirror") {
+	for call := range strings.FieldsSeq("KV/Get KV/Relay Agent/Status Mirrors/ReportMirror") {
 		if !repeatable("/syncagent.v1." + call) {
 			t.Errorf("%s is not made again", call)
 		}

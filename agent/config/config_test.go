@@ -230,7 +230,7 @@ func TestRender(t *testing.T) {
 			c.Mirrors = []MirrorConfig{
 				{Name: word.Draw(t, "m"), Prefix: "/x", Dir: word.Draw(t, "dir"), Mode: "pull", FileMode: 0o640},
 				{Prefix: word.Draw(t, "p"), Mode: "pull", Include: []string{word.Draw(t, "i"), "b"}, MaxDelete: 0.25, TriggersDir: "/t",
-					ChangeConfig: ChangeConfig{Rollback: true, OnChange: []string{"a b", word.Draw(t, "arg")}, Debounce: DebounceConfig{Max: Duration(time.Second)}}},
+					Rollback: true, OnChange: []string{"a b", word.Draw(t, "arg")}, Debounce: DebounceConfig{Max: Duration(time.Second)}},
 			}
 			c.Triggers = []TriggerConfig{{Path: "/x", Command: []string{word.Draw(t, "c")}, Retries: Retries(rapid.IntRange(0, 3).Draw(t, "retries")),
 				Debounce: DebounceConfig{Min: 1, Max: 2}, Env: []string{"A=" + word.Draw(t, "e")}}}

@@ -121,7 +121,7 @@ func (c comments) addProperties(object *schema, of reflect.Type) {
 		if hasDefault {
 			p.Default = defaultOf(f.Type, text)
 		}
-		for _, word := range strings.Fields(f.Tag.Get("oneof")) {
+		for word := range strings.FieldsSeq(f.Tag.Get("oneof")) {
 			p.Enum = append(p.Enum, &word)
 		}
 		if p.Enum != nil && !hasDefault {

@@ -57,7 +57,7 @@ func (r *rounds) hostsToMeet() (hosts []otherHost) {
 	for _, key := range rights.Members() {
 		if key != r.store.Self() && !restartlock.Lacks(rights, key, r.prefix) {
 			name := rights.Alias(key)
-			hosts = append(hosts, otherHost{Host: restartlock.Host{Name: name}, key: key, path: restartlock.Path(r.prefix, name)})
+			hosts = append(hosts, otherHost{Name: name, key: key, path: restartlock.Path(r.prefix, name)})
 		}
 	}
 	if len(hosts) > maxDialled {

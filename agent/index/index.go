@@ -38,7 +38,7 @@ func (c Config) keys(i *crdtstore.Item) (keys []string, ok bool) {
 	if _, err := d.Token(); err != io.EOF { //nolint:errorlint // the decoder does not wrap it
 		return nil, false
 	}
-	for _, name := range strings.Split(c.JSON, ".") {
+	for name := range strings.SplitSeq(c.JSON, ".") {
 		object, _ := doc.(map[string]any)
 		doc = object[name]
 	}

@@ -19,7 +19,7 @@ type Direct struct{ service *Service }
 
 // NewDirect returns a Direct for a store.
 func NewDirect(s Store) *Direct {
-	return &Direct{&Service{Options: Options{Store: s, Files: true}, stop: context.Background(), direct: true}}
+	return &Direct{&Service{Store: s, Files: true, stop: context.Background(), direct: true}}
 }
 
 // Entries calls fn for each entry that KV.List would return, and returns the cursor of the list.

@@ -17,7 +17,7 @@ func TestConflictReportsAreBoundedAndCountEachOnce(t *testing.T) {
 	open := func() *conflictReports { return openConflictReports(file, quiet(), func([]string) {}) }
 	var saved []conflict.Conflict
 	for i := range maxReports + 1 {
-		saved = append(saved, conflict.Conflict{ID: conflict.ID{Path: fmt.Sprint("/app/", i), Other: record.Version{HLC: record.HLC(i)}}})
+		saved = append(saved, conflict.Conflict{Path: fmt.Sprint("/app/", i), Other: record.Version{HLC: record.HLC(i)}})
 	}
 	open().add(saved, "web1", now)
 	r := open()
@@ -34,7 +34,7 @@ func TestConflictReportsAreBoundedAndCountEachOnce(t *testing.T) {
 func TestConflictDoesNotWaitForAnAuthorThatIsAway(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &conflicts{awaited: map[conflict.ID]awaitedContent{}}
-		one := conflict.Conflict{ID: conflict.ID{Path: "/app/large"}, Host: "web2", Elsewhere: true}
+		one := conflict.Conflict{Path: "/app/large", Host: "web2", Elsewhere: true}
 		if waits, fetch := c.await(one.ID, record.PublicKey{}, false); !waits || fetch {
 			t.Errorf("at first: waits %t, fetches %t", waits, fetch)
 		}

@@ -77,7 +77,7 @@ func conflictsOf(messages []*apiv1.Conflict) (list []conflict.Conflict, err erro
 			return nil, err
 		}
 		c := conflict.Conflict{
-			ID:   conflict.ID{Path: m.GetPath(), Other: other, OwnLost: m.GetOwnLost()},
+			Path: m.GetPath(), Other: other, OwnLost: m.GetOwnLost(),
 			Kind: conflict.Kind(m.GetKind()), Host: m.GetHost(), Elsewhere: m.GetElsewhere(), Copy: m.GetCopy(), Kept: m.GetKept(),
 		}
 		if c.Kind > conflict.RemovalToEdit || len(c.Host)+len(c.Copy)+len(c.Kept) > maxConflictText {

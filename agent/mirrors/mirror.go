@@ -340,7 +340,7 @@ func (one *Mirror) Progress(path string) (p mirror.Progress, mirrored bool) {
 		return f
 	})
 	if !answered {
-		f = fileState{Progress: mirror.Progress{Missing: true}, mirrored: true}
+		f = fileState{Missing: true, mirrored: true}
 	}
 	if f.Fault == "" && one.stalled() != "" {
 		f.Fault, f.Kind = "the mirror makes no progress", progress.FaultMirror

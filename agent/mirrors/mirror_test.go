@@ -9,7 +9,7 @@ import (
 
 // Syncagent mirror --once runs one command after the other. That of --on-change can rely on what the triggers have done.
 func TestOnChangeOfTheCommandLineRunsLast(t *testing.T) {
-	m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: t.TempDir(), ChangeConfig: config.ChangeConfig{OnChange: []string{"restart"}}}, Source{}, Setup{
+	m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: t.TempDir(), OnChange: []string{"restart"}}, Source{}, Setup{
 		StateDir: t.TempDir(), Triggers: []trigger.Spec{{Name: "a", Path: "/p", Command: "prepare"}}, Log: quiet(), Shell: true,
 	})
 	if err != nil {

@@ -30,7 +30,7 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 		return record.Version{HLC: record.HLC(start.Add(d).UnixMilli()) << 16}
 	}
 	waitsFor := func(written, had time.Duration) state {
-		return state{changes: changes{waiting: []mirror.Planned{{Path: "/p/a", Version: writtenAfter(written), Had: writtenAfter(had)}}}}
+		return state{waiting: []mirror.Planned{{Path: "/p/a", Version: writtenAfter(written), Had: writtenAfter(had)}}}
 	}
 	open := func(change uint64) []progress.Verdict {
 		return []progress.Verdict{{Change: change, Result: progress.ResultOpen}}
@@ -147,9 +147,8 @@ func TestAbandonedRolloutRaisesAnAlarmWhereItsFilesAre(t *testing.T) {
 
 func TestStateSaysHowLongAProbeTakes(t *testing.T) {
 	t.Parallel()
-	mc := config.MirrorConfig{Prefix: "/p", Dir: t.TempDir(), ChangeConfig: config.ChangeConfig{
-		OnChange: []string{"true"}, Probe: []string{"true"}, Hold: config.Duration(time.Minute), Splay: config.Duration(time.Hour),
-	}}
+	mc := config.MirrorConfig{Prefix: "/p", Dir: t.TempDir(),
+		OnChange: []string{"true"}, Probe: []string{"true"}, Hold: config.Duration(time.Minute), Splay: config.Duration(time.Hour)}
 	one, err := New(&mc, Source{}, Setup{StateDir: t.TempDir(), Log: quiet()})
 	if err != nil {
 		t.Fatal(err)

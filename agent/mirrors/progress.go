@@ -146,7 +146,7 @@ func (f *fileState) amend(s mirror.Status) {
 
 // notFollowing returns the state of any file of a mirror that does not run.
 func notFollowing(why string) fileState {
-	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true, Fault: why, Kind: progress.FaultMirror}}
+	return fileState{mirrored: true, Missing: true, Fault: why, Kind: progress.FaultMirror}
 }
 
 // isDirectoryAt reports whether the mirror keeps a directory where the value of path would be its file.
@@ -317,7 +317,7 @@ func (s *Set) rolloutProgress(placed progress.PathVersion) fleet.MirrorProgress 
 	}
 	all := fleet.MirrorProgress{}
 	for _, path := range s.removedBy(placed.Path) {
-		all = slowest(all, s.progress(question{PathVersion: progress.PathVersion{Path: path}, rollouts: true, staged: staged, plan: placed.Version}))
+		all = slowest(all, s.progress(question{Path: path, rollouts: true, staged: staged, plan: placed.Version}))
 	}
 	return all
 }

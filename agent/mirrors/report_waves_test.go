@@ -64,7 +64,7 @@ func newRefusedService(t *testing.T) *refusedService {
 
 // open returns the mirror of a new process.
 func (s *refusedService) open(warnOnce func(string), waves ...string) *Mirror {
-	settings := &config.MirrorConfig{Prefix: "/p", Dir: s.dir, Mode: "pull", ChangeConfig: config.ChangeConfig{Waves: waves}}
+	settings := &config.MirrorConfig{Prefix: "/p", Dir: s.dir, Mode: "pull", Waves: waves}
 	setup := Setup{StateDir: s.state, Log: slog.New(slog.NewTextHandler(&s.log, nil)), Poll: time.Second, SignOff: s.signOff, WarnOnce: warnOnce}
 	one, err := New(settings, source.InAgent(s.store), setup)
 	if err != nil {
@@ -204,7 +204,7 @@ func TestG13_HostThatSaysNothingOfItsUsesHasNotAnswered(t *testing.T) {
 	onlyReports := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
 		return proto.Marshal(&apiv1.HostReport{Ready: true})
 	}
-	s := &Set{waves: &waves{waveNetwork: &waveNetwork{Options: Options{Ask: onlyReports}}}}
+	s := &Set{waves: &waves{waveNetwork: &waveNetwork{Ask: onlyReports}}}
 	if uses, err := s.AskUses(t.Context(), record.PublicKey{1}, []string{"/p/a"}); !errors.Is(err, errUnanswered) {
 		t.Errorf("its uses are {%v}: %v", uses, err)
 	}

@@ -58,7 +58,7 @@ func (one *service) file(p progress.PathVersion) fileState {
 	case one.hasAnswered(p):
 		return one.answers[p.Path].file
 	}
-	return fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
+	return fileState{mirrored: true, Missing: true}
 }
 
 // files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault.
@@ -76,7 +76,7 @@ func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []n
 		behind := !f.mirrored || !one.gone.IsZero() // it notices a new group only some seconds after the agent
 		followerComes := behind && one.followsGroups() && s.isOfOwnGroup(p.Path)
 		if followerComes || (f.mirrored && one.mayStillReport() && isAwaited()) {
-			f = fileState{mirrored: true, Progress: mirror.Progress{Missing: true}}
+			f = fileState{mirrored: true, Missing: true}
 		}
 		mode := one.status.GetMode()
 		all = append(all, namedFile{

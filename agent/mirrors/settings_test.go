@@ -82,7 +82,7 @@ func makeOfSettings(t *testing.T, mc *config.MirrorConfig, s Setup) madeOfSettin
 }
 
 func TestEverySettingReachesItsMirror(t *testing.T) {
-	base := config.MirrorConfig{Prefix: "/p", Dir: "/d", ChangeConfig: config.ChangeConfig{OnChange: []string{"reload"}}}
+	base := config.MirrorConfig{Prefix: "/p", Dir: "/d", OnChange: []string{"reload"}}
 	for _, s := range []Setup{{Host: "web1"}, {Host: "web1", Shell: true}} {
 		checkEverySetting(t, base, func(mc *config.MirrorConfig) madeOfSettings { return makeOfSettings(t, mc, s) },
 			map[string]string{"TriggersDir": "Setup.Triggers", "File": "New"})
@@ -90,7 +90,7 @@ func TestEverySettingReachesItsMirror(t *testing.T) {
 }
 
 func TestEverySettingReachesItsTemplate(t *testing.T) {
-	base := config.TemplateConfig{Source: "/t", Destination: "/d/file", ChangeConfig: config.ChangeConfig{OnChange: []string{"reload"}}}
+	base := config.TemplateConfig{Source: "/t", Destination: "/d/file", OnChange: []string{"reload"}}
 	for _, s := range []Setup{{}, {Shell: true}} {
 		checkEverySetting(t, base, func(tc *config.TemplateConfig) madeOfSettings {
 			made := makeOfSettings(t, tc.AsMirror(tc.Destination), s)

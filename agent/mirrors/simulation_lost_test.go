@@ -243,7 +243,7 @@ func TestG14_LostHostThatRetriesStaysLost(t *testing.T) {
 	t.Parallel()
 	memory, steps := openWaveMemory(filepath.Join(t.TempDir(), "waves.json"), quiet()), wave.Steps{"1", "all"}
 	first, second, now := wave.ID{1}, wave.ID{2}, time.Now()
-	gate := &waveGate{memory: memory, dir: "/d", lookState: lookState{turn: wave.NewTurn(steps, time.Second, wave.ID{3})}}
+	gate := &waveGate{memory: memory, dir: "/d", turn: wave.NewTurn(steps, time.Second, wave.ID{3})}
 	look := func(change []mirror.Planned, a, b wave.Answer) wave.Verdict {
 		now = now.Add(30 * time.Second)
 		if !slices.Equal(gate.asked.values, change) {

@@ -28,7 +28,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 		err = g.arrive(change, awaited, now)
 	}
 	if err != nil { // the store fails only when the agent shuts down
-		return decision{Turn: mirror.Turn{Why: err.Error()}, until: now.Add(wavesIdle)}, nil
+		return decision{Why: err.Error(), until: now.Add(wavesIdle)}, nil
 	}
 	if len(pending) > 0 && change == "" { // all of it skips the waves. If nothing is pending, noteClaims ends the claim
 		g.claims.set(g.dir, claim{})
@@ -84,10 +84,10 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 	defer g.mu.Unlock()
 	g.current = currentChange{name: change, queued: versionsOf(awaited), skips: skips}
 	if change == "" {
-		g.current.last = decision{Turn: mirror.Turn{Take: true}, at: now}
+		g.current.last = decision{Take: true, at: now}
 		return nil
 	}
-	g.current.last = decision{Turn: mirror.Turn{Why: progress.WaitJustCome.String()}, at: now}
+	g.current.last = decision{Why: progress.WaitJustCome.String(), at: now}
 	g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now}) // hosts that wait behind this one must hear of it
 	g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	return nil

@@ -47,7 +47,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 	if why := g.cannotAsk(); why != "" {
 		g.setNews(change, news{}) // so no other host waits behind this one
-		return decision{Turn: mirror.Turn{Why: why}, at: now, until: now.Add(time.Second)}
+		return decision{Why: why, at: now, until: now.Add(time.Second)}
 	}
 	if !slices.Equal(g.asked.values, awaited) {
 		g.begin(change, awaited)
@@ -58,12 +58,12 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 
 	v, passed := g.askOthers(ctx, now, change, awaited, skips)
 	if ctx.Err() != nil || g.cannotAsk() != "" { // this host was stopped or paused meanwhile, so the silence of others means nothing
-		return decision{Turn: mirror.Turn{Why: progress.WaitInterrupted.String()}, at: now, until: now.Add(time.Second)}
+		return decision{Why: progress.WaitInterrupted.String(), at: now, until: now.Add(time.Second)}
 	}
 	v = g.verdictWithLock(v, lock)
 	g.setNews(change, g.newsOf(v, awaited)) // for the hosts that wait behind this one
 
-	d := decision{Turn: mirror.Turn{Take: true}, at: now, until: time.Now().Add(time.Second)}
+	d := decision{Take: true, at: now, until: time.Now().Add(time.Second)}
 	if !v.Take {
 		// In a large network, a verdict without a step may still name the host that blocked the previous change. Do not record that.
 		if v.Step > 0 || !g.turn.Follows() {
@@ -71,7 +71,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		}
 		why := g.reason(v, awaited)
 		d = decision{
-			Turn: mirror.Turn{Held: v.Held, Why: why.String(), Culprit: v.Obstacle.Path}, at: now, until: time.Now().Add(v.Again),
+			Held: v.Held, Why: why.String(), Culprit: v.Obstacle.Path, at: now, until: time.Now().Add(v.Again),
 			brief: why.Brief(), blocker: v.Obstacle, passed: passed, stoppedBy: v.Obstacle,
 		}
 	}
@@ -100,7 +100,7 @@ func (g *waveGate) lookWhileIdle(now time.Time) decision {
 	g.expireNews()
 	g.turn.Idle()
 	g.turn.See(now, g.roster.connected)
-	return decision{Turn: mirror.Turn{Take: true}, at: now, until: now.Add(wavesIdle)}
+	return decision{Take: true, at: now, until: now.Add(wavesIdle)}
 }
 
 // begin starts asking about another change. It tells the turn how that relates to the previous change, which may date from before a

@@ -66,7 +66,7 @@ func (g *waveGate) ask(ctx context.Context, host record.PublicKey, change []mirr
 	isOwn := func(p mirror.Planned) bool { return record.Covers(source, p.Path) }
 	rest := slices.DeleteFunc(slices.Clone(change), isOwn)
 	own := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return !isOwn(p) })
-	all := reply{Answer: wave.Answer{Kind: wave.NotParticipating}}
+	all := reply{Kind: wave.NotParticipating}
 	for _, page := range pagesOf(oneOfEachWrite(own)) {
 		next, has, err := g.askWrites(ctx, host, prefixes, page)
 		if err != nil {
@@ -238,7 +238,7 @@ func ownPartsOf(store staging.Store, prefix string, writes []mirror.Planned) (pa
 			continue
 		}
 		of := history[i].Version.Write
-		p := ownPart{Planned: mirror.Planned{Path: now.Path, Version: now.Version}, write: places[of], of: of, replaced: i > 0}
+		p := ownPart{Path: now.Path, Version: now.Version, write: places[of], of: of, replaced: i > 0}
 		for _, item := range history {
 			if item.Version.Write == writes[p.write].Had.Write {
 				p.Had = item.Version

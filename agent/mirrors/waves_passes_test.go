@@ -64,7 +64,7 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 		change, key := []mirror.Planned{{Path: "/app/site", Version: at(20), Had: at(2)}}, record.KeyOf(simKey("operator"))
 		for name, spoil := range cases {
 			h := handedOn{question: g.pageQuestion(change), follower: g.follower(change), host: key, member: true, forge: func(*apiv1.WavePass) {}}
-			h.answer, h.signer = messageOf(wave.Answer{Kind: wave.Healthy, For: g.hold(), Hosts: 70}), &waveNetwork{Options: Options{Store: store, Key: simKey("operator")}}
+			h.answer, h.signer = messageOf(wave.Answer{Kind: wave.Healthy, For: g.hold(), Hosts: 70}), &waveNetwork{Store: store, Key: simKey("operator")}
 			spoil(&h)
 			signature := h.signer.sign(h.answer, digestOfQuestion(h.question, h.follower.GetHoldMs()), h.follower)
 			p := &apiv1.WavePass{Host: h.host[:], Signatures: []*apiv1.WaveSignature{signature}}
@@ -94,7 +94,7 @@ func TestG10_PassIsKeptWithoutItsPadding(t *testing.T) {
 	}
 	bubble.Test(t, func(t *testing.T) {
 		store := staging.New(worldOf(t, 0, nil).store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(t.TempDir()))
-		n := &waveNetwork{Options: Options{Store: store, Ask: ask}}
+		n := &waveNetwork{Store: store, Ask: ask}
 		report, err := n.send(t.Context(), record.PublicKey{2}, &apiv1.WaveQuestion{})
 		if kept := report.GetWave().GetNews().GetPasses(); err != nil || len(kept) != 1 || proto.Size(kept[0]) > 0 {
 			t.Errorf("the answer has %d bytes: %v", proto.Size(report), err)

@@ -31,7 +31,7 @@ func TestG14_RepairWaitsForHostsBehindARelayThatHasJustStopped(t *testing.T) {
 		"the host itself is off":     {p2p.Contact{Last: began.Add(-time.Second)}, true},
 	} {
 		relays := fixedContacts{contacts: map[record.PublicKey]p2p.Contact{other: c.contact}}
-		g := &waveGate{waveNetwork: &waveNetwork{Options: Options{Relays: relays}}}
+		g := &waveGate{waveNetwork: &waveNetwork{Relays: relays}}
 		g.turn = wave.NewTurn(wave.Steps{"1", "all"}, time.Second, lastPlace)
 		away := map[wave.ID]wave.Answer{g.place(other): {Kind: wave.Away}}
 		g.turn.MayRepair()

@@ -23,7 +23,7 @@ func TestFirstFillAsksFewHostsThroughRelays(t *testing.T) {
 		hosts[i] = p2p.PeerStatus{Peer: record.PublicKey{byte(i)}, Connected: i == 40 || i == 99} // the last one takes changes first
 	}
 	near := func(context.Context, []record.PublicKey) []record.PublicKey { return []record.PublicKey{{30}, {98}} }
-	network := &waveNetwork{Options: Options{Near: near}}
+	network := &waveNetwork{Near: near}
 	rounds := network.fillRounds(t.Context(), hosts)
 	if want := []p2p.PeerStatus{hosts[40], hosts[30], hosts[0]}; !slices.Equal(rounds[0], want) {
 		t.Errorf("first round: %v", rounds[0])

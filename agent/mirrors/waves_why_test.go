@@ -22,7 +22,7 @@ func TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror(t *testing.T) {
 		refuser := state{
 			status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateIncomplete), LastOutput: "secret"},
 			last:   progress.Verdict{Result: progress.ResultRefused},
-			gate:   &gateState{waveSettings: waveSettings{ShareOutput: c.shares}, aside: &gateState{}},
+			gate:   &gateState{ShareOutput: c.shares, aside: &gateState{}},
 		}
 		got := explain([]state{refuser}, []string{"/app/open/a"}, func(path string) bool { return record.Covers(c.reads, path) }).GetActivity()
 		if got.GetOutput() != c.want || got.GetOutputWithheld() != (c.want == "") {
@@ -62,7 +62,7 @@ func TestReportFitsAnAgentOfTheLastRelease(t *testing.T) {
 
 func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
 	const brief = "web2 stopped it: the check refused it"
-	stopped := decision{Turn: mirror.Turn{Held: true, Why: brief + " (step 1 of 2, /app/a): secret"}, brief: brief}
+	stopped := decision{Held: true, Why: brief + " (step 1 of 2, /app/a): secret", brief: brief}
 	held := state{
 		status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateSyncing)},
 		gate:   &gateState{last: stopped, queued: map[string]record.Version{"/app/a": {HLC: 1}}, aside: &gateState{}},
@@ -77,7 +77,7 @@ func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
 	for taken, want := range map[bool]apiv1.MirrorActivity_Doing{false: apiv1.MirrorActivity_DOING_UNSPECIFIED, true: apiv1.MirrorActivity_DOING_CHECKING} {
 		s := state{
 			status: &apiv1.Mirror{State: string(mirror.StateSyncing), Waits: "it has just come"},
-			gate:   &gateState{waveSettings: waveSettings{Tests: testsCheck}, last: decision{Turn: mirror.Turn{Take: taken}}},
+			gate:   &gateState{Tests: testsCheck, last: decision{Turn: mirror.Turn{Take: taken}}},
 		}
 		if got := s.doing(); got != want {
 			t.Errorf("taken: %v: %v, want %v", taken, got, want)

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )
 
@@ -16,7 +15,7 @@ func TestG14_FirstTurnOfAKeyWaitsForOneMoreLookAtItsSite(t *testing.T) {
 		host, settings := &waves{memory: a.memory, claims: a.gate.claims}, waveSettings{Steps: a.gate.Steps}
 		key, site := host.newGate("/key", settings), host.newGate("/site", settings)
 		takesKey := func() bool {
-			return key.withOtherGates(decision{Turn: mirror.Turn{Take: true}}, wave.Verdict{Take: true, Step: 1}, a.change).Take
+			return key.withOtherGates(decision{Take: true}, wave.Verdict{Take: true, Step: 1}, a.change).Take
 		}
 		site.withOtherGates(decision{at: a.now}, wave.Verdict{Step: 1}, a.change)
 		if takesKey() {
@@ -37,7 +36,7 @@ func TestG14_TurnForAnEarlierWriteSparesNoLook(t *testing.T) {
 	key.turn, key.turnSince = &wave.Turn{}, a.now.Add(-time.Hour)
 	key.begin("next", a.change)
 	site.withOtherGates(decision{at: a.now}, wave.Verdict{Step: 1}, a.change)
-	if key.withOtherGates(decision{Turn: mirror.Turn{Take: true}}, wave.Verdict{Take: true, Step: 1}, a.change).Take {
+	if key.withOtherGates(decision{Take: true}, wave.Verdict{Take: true, Step: 1}, a.change).Take {
 		t.Error("the key goes live by what the site's gate knew before its turn")
 	}
 }

@@ -106,7 +106,7 @@ func (s *Status) openSets(sets []set) (open []set) {
 func (s *Status) withoutCanaries(more []Host) move {
 	reached := idsOf(more)
 	covered := slices.DeleteFunc(slices.Clone(s.coverage.Covered), func(id string) bool { return slices.Contains(reached, id) })
-	return move{more: more, coverage: coverage{Covered: covered}}
+	return move{more: more, Covered: covered}
 }
 
 // withCanaries returns the next move, given the hosts that the next step adds by itself.

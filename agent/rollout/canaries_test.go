@@ -42,7 +42,7 @@ func fleetOf(text string) (hosts []Host, all users) {
 func takeAll(t *testing.T, fleet, steps string, reached func(name string, u *user)) (moves string, warnings []string) {
 	t.Helper()
 	hosts, all := fleetOf(fleet)
-	s := &Status{Plan: Plan{Steps: strings.Split(steps, ",")}}
+	s := &Status{Steps: strings.Split(steps, ",")}
 	for s.Begun < len(s.Steps) {
 		more, err := choose(s.Steps[s.Begun], hosts, s.Hosts)
 		if err != nil {

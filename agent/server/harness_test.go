@@ -43,10 +43,8 @@ func startServerWith(t testing.TB, replace func(*Options), change ...func(*Serve
 	store, registry := fake.NewStore(), prometheus.NewRegistry()
 	ctx, cancel := context.WithCancel(context.Background())
 	o := Options{
-		Members: Members{
-			Self: store.Self, Store: store, Peers: &fake.Network{}, Mirrors: fake.NoMirrors{}, Alarms: alarm.New(quiet()),
-			Serves: func() bool { return ctx.Err() == nil }, URL: func() string { return "https://test:7426" },
-		},
+		Self: store.Self, Store: store, Peers: &fake.Network{}, Mirrors: fake.NoMirrors{}, Alarms: alarm.New(quiet()),
+		Serves: func() bool { return ctx.Err() == nil }, URL: func() string { return "https://test:7426" },
 		Name: "test", Version: "test", Registrations: fake.NoRegistrations{}, Indexes: index.New(nil, store, quiet()), DiskHangs: func() bool { return false }, Now: time.Now,
 		Page: PageOptions{Socket: "/run/s", DataDir: t.TempDir(), Token: func() string { return "" }}, Log: quiet(), Registry: registry,
 	}

@@ -229,7 +229,7 @@ func TestSelfIsTheNameInThePolicy(t *testing.T) {
 	guest := record.KeyOf(key("guest"))
 	policy, err := acl.ParseSigned(acl.Sign(policyText(2), network, key("admin")))
 	must(t, err)
-	invited := trust{memory: memory{Host: guest.String()}, policy: policy}
+	invited := trust{Host: guest.String(), policy: policy}
 	for alias, counts := range map[string]bool{acl.GuestAlias("web", guest): true, "db1": false, acl.GuestAlias("../x", guest): false} {
 		if got := invited.name(fmt.Sprintln("identity", alias, guest)); (got == alias) != counts {
 			t.Errorf("the agent says %q, and the name is %q", alias, got)

@@ -61,7 +61,7 @@ func (m *memory) newTrial(want []Definition) *trial {
 
 // isInTheWay reports whether what a mirror has left at its destination would halt one of the added services.
 func (m *memory) isInTheWay(destination string, want, added []Definition) bool {
-	earlier := Definition{Service: unit.Service{Kind: unit.Mirror, From: m.Mirrored[destination], To: destination}}
+	earlier := Definition{Kind: unit.Mirror, From: m.Mirrored[destination], To: destination}
 	root := rootOf(destination)
 	if file := targetOf(earlier.From, destination); earlier.hasShared(file) {
 		return earlier.Heir(want) == nil && (keeperOf(added, destination) != nil || keeperOf(added, file) != nil)

@@ -147,7 +147,7 @@ func (s Service) cannotRead(err error) error {
 // extraRights returns what drop-ins give the service beyond the rights of its user: more groups, or the capability to read any file.
 func (s Service) extraRights(ctx context.Context) (groups []int, readsAll bool) {
 	out, _ := Ctl(ctx, "show", "--value", "-p", "Group,SupplementaryGroups,AmbientCapabilities", filepath.Base(s.Unit)) // no answer: none
-	for _, word := range strings.Fields(out) {
+	for word := range strings.FieldsSeq(out) {
 		if id, err := usertext.Group(word); err == nil {
 			groups = append(groups, id)
 		}

@@ -84,7 +84,7 @@ func TestClientForMacOSLinksNoAgent(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for _, dep := range strings.Fields(string(out)) {
+	for dep := range strings.FieldsSeq(string(out)) {
 		switch strings.TrimPrefix(dep, "syncagent/") {
 		case "agent/config", "crdtstore", "p2p", "sync/mirror", "sync/trigger", "internal/safepath", "internal/children", "internal/mountpoint", "internal/writing":
 			t.Errorf("the client links %s: the file that imports it needs the constraint linux && !client", dep)

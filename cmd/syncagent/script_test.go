@@ -152,7 +152,7 @@ func lastJSON(ts *testscript.TestScript, output string) any {
 
 // at returns the value at a path such as a.b in a JSON document, as text.
 func at(ts *testscript.TestScript, doc any, path string) string {
-	for _, k := range strings.Split(path, ".") {
+	for k := range strings.SplitSeq(path, ".") {
 		m, _ := doc.(map[string]any)
 		next, ok := m[k]
 		if !ok {

@@ -212,14 +212,14 @@ func cutStep(text string) (step, steps int, rest string) {
 
 // cutNumber takes a number and the words around it from the end of a text. A text that ends otherwise is returned whole.
 func cutNumber(text, before, after string) (rest string, n int) {
-	at := strings.LastIndex(text, before)
-	if at < 0 {
+	rest, end, found := strings.CutLast(text, before)
+	if !found {
 		return text, 0
 	}
-	digits, found := strings.CutSuffix(text[at+len(before):], after)
+	digits, found := strings.CutSuffix(end, after)
 	n, err := strconv.Atoi(digits)
 	if err != nil || !found {
 		return text, 0
 	}
-	return text[:at], n
+	return rest, n
 }

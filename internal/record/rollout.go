@@ -1,6 +1,9 @@
 package record
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // RolloutPlan is the name of the path that says what a rollout changes.
 const RolloutPlan = "plan"
@@ -13,15 +16,11 @@ func RolloutDir(prefix string) string { return strings.TrimSuffix(prefix, "/") +
 
 // CutRollout returns the prefix of a rollout and the name of one of its paths; false for any other path.
 func CutRollout(path string) (prefix, name string, ok bool) {
-	i := strings.LastIndex(path, rollout+"/")
-	if i < 0 {
+	prefix, name, ok = strings.CutLast(path, rollout+"/")
+	if !ok {
 		return "", "", false
 	}
-	name = path[i+len(rollout)+1:]
-	if i == 0 {
-		return "/", name, true
-	}
-	return path[:i], name, true
+	return cmp.Or(prefix, "/"), name, true
 }
 
 // HiddenBelow reports whether lists and watches of a prefix leave a path out: it belongs to a rollout that the prefix does not name.

@@ -131,7 +131,7 @@ func TestPrivateLoserClosesTheWinner(t *testing.T) {
 			b.src.write(del("/p/a")) // so the winner does not inherit the mode
 			b.src.write(putMode("/p/a", "mine", c.winner))
 			b.push()
-			open := []conflict.Conflict{{ID: conflict.ID{Path: "/p/a", Other: loser}, Host: "there"}}
+			open := []conflict.Conflict{{Path: "/p/a", Other: loser, Host: "there"}}
 			b.opt.Conflicts = func(_ context.Context, r conflict.Request) ([]conflict.Conflict, error) {
 				if len(r.Saved) > 0 {
 					open = nil

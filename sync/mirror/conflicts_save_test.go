@@ -23,7 +23,7 @@ func TestConflictCopyOfAGrantExpires(t *testing.T) {
 		b.push()
 		aside := "/p/" + layout.ConflictCopy("key", "there", loser.HLC.Time())
 		b.src.causes = map[string]Absence{aside: Late} // nothing was ever written there
-		open := []conflict.Conflict{{ID: conflict.ID{Path: "/p/key", Other: loser}, Host: "there"}}
+		open := []conflict.Conflict{{Path: "/p/key", Other: loser, Host: "there"}}
 		b.opt.Conflicts = func(_ context.Context, r conflict.Request) ([]conflict.Conflict, error) {
 			if len(r.Saved) > 0 {
 				open = nil

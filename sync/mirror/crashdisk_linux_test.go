@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -138,8 +139,7 @@ func (d *crashDisk) change(edits ...nameEdit) error {
 // sync makes the names in a directory durable, and so what came before in directories that a rename ties to it.
 func (d *crashDisk) sync(dir *node) {
 	tied := map[*node]bool{dir: true}
-	for i := len(d.log) - 1; i >= 0; i-- {
-		n := d.log[i]
+	for _, n := range slices.Backward(d.log) {
 		for _, e := range n.edits {
 			n.durable = n.durable || tied[e.dir]
 		}

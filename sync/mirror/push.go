@@ -131,7 +131,7 @@ func untracked(items []plan.Item) []plan.Item {
 // edit makes an edit of an item, with the file's content. Hashed asks for the hash of a large one before it is written. Not ok: the path fails, or somebody is changing the file.
 func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error) {
 	abs := pub.o.absolute(i.Path)
-	e = edit{item: i, Edit: Edit{Path: abs}}
+	e = edit{item: i, Path: abs}
 	if i.HasDesired {
 		e.Shown = i.Desired.Version
 	}

@@ -113,7 +113,7 @@ func (pub *publisher) adoptOpened(ctx context.Context, p *plan.Plan) error {
 	var adopted []edit
 	for _, i := range opened {
 		if same[i.Path] {
-			e := edit{item: i, Edit: Edit{Path: pub.o.absolute(i.Path), Mode: i.Desired.SourceMode, Expires: i.Desired.Expires}, base: i.Base}
+			e := edit{item: i, Path: pub.o.absolute(i.Path), Mode: i.Desired.SourceMode, Expires: i.Desired.Expires, base: i.Base}
 			e.base.Version, e.base.Mode = i.Desired.Version, i.OnDisk.Mode
 			adopted = append(adopted, e)
 		}

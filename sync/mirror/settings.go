@@ -204,10 +204,10 @@ type finding struct {
 	detail string
 }
 
-var stillOpen = finding{Verdict: progress.Verdict{Result: progress.ResultOpen}}
+var stillOpen = finding{Result: progress.ResultOpen}
 
 func refusalOf(why string, kind progress.FailureKind, detail string) finding {
-	return finding{Verdict: progress.Verdict{Result: progress.ResultRefused, Why: why, Failure: kind}, detail: detail}
+	return finding{Result: progress.ResultRefused, Why: why, Failure: kind, detail: detail}
 }
 
 func (t *settingsTrial) note(f finding) error {
@@ -281,7 +281,7 @@ func (s *session) testSettings(ctx context.Context) (finding, error) {
 }
 
 func (t *settingsTrial) pass() finding {
-	return finding{Verdict: progress.Verdict{Result: progress.ResultPassed, Evidence: progress.Evidence{Tests: t.passed}}, final: true}
+	return finding{Result: progress.ResultPassed, Tests: t.passed, final: true}
 }
 
 // Exit codes by which a shell says that it has not run a command.

@@ -307,7 +307,7 @@ func (s *fakeSource) hide(paths ...string) {
 	for _, p := range paths {
 		s.hidden[p] = s.files[p]
 		delete(s.files, p)
-		s.log = append(s.log, Change{File: File{Path: p}, Deleted: true})
+		s.log = append(s.log, Change{Path: p, Deleted: true})
 	}
 	s.notifyAll()
 }

@@ -53,10 +53,8 @@ func TestSetReadsText(t *testing.T) {
 	want := Mirror{
 		Prefix: "/a", Dir: "/srv/a", Mode: Both, FileMode: 0o640, ConflictCopy: true, Owner: " x ", Include: []string{"a b", "*.{a,b}"},
 		MaxDelete: 0.2, StrictExpiry: False,
-		ChangeConfig: ChangeConfig{
-			Check: []string{"a 'b'\nc"}, Timeout: Duration(90 * time.Second), Waves: []string{"1", "10%"},
-			Debounce: Debounce{Min: Duration(time.Second), Max: Duration(4 * time.Second)},
-		},
+		Check: []string{"a 'b'\nc"}, Timeout: Duration(90 * time.Second), Waves: []string{"1", "10%"},
+		Debounce: Debounce{Min: Duration(time.Second), Max: Duration(4 * time.Second)},
 	}
 	got := NewMirror()
 	to := Settings(&got)

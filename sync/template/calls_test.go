@@ -39,7 +39,7 @@ func TestG10_TemplatesAreRefusedBeforeTheCall(t *testing.T) {
 		"a deep stack":                     `{{ define "x" }}` + strings.Repeat(`{{if 1}}`, 30_000) + `{{ template "x" }}` + strings.Repeat(`{{end}}`, 30_001) + `{{ template "x" }}`,
 		"comparing a map in itself":        `{{ $s := scratch }}{{ $s.Set "s" $s }}{{ eq $s $s }}`,
 	}
-	for _, name := range strings.Fields("print println html js urlquery sprig_cat sprig_quote sprig_squote") {
+	for name := range strings.FieldsSeq("print println html js urlquery sprig_cat sprig_quote sprig_squote") {
 		cases[name] = "{{ " + name + many + " }}"
 	}
 	for name, text := range cases {

@@ -22,9 +22,7 @@ type archive interface {
 // values returns what a rendering was made of.
 func (u *Used) values() mirror.Values {
 	values := make(mirror.Values, len(u.versions)+len(u.prefixes))
-	for path, v := range u.versions {
-		values[path] = v
-	}
+	maps.Copy(values, u.versions)
 	for prefix := range u.prefixes {
 		values.AddListed(prefix)
 	}

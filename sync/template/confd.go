@@ -24,7 +24,7 @@ type KV struct{ Key, Value string }
 func (r *run) confd() template.FuncMap {
 	functions := maps.Clone(sharedFunctions)
 	sprigs := r.sprigs()
-	for _, name := range strings.Fields(`default ternary coalesce empty toJson fromJson toPrettyJson nindent quote squote regexMatch
+	for name := range strings.FieldsSeq(`default ternary coalesce empty toJson fromJson toPrettyJson nindent quote squote regexMatch
 		regexFind regexReplaceAll repeat nospace snakecase kebabcase list hasKey keys values append pluck sha256sum`) {
 		functions[name] = sprigs[name] // those that confd 0.41 has as well
 	}

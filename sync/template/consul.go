@@ -218,7 +218,7 @@ func (r *run) executeTemplate(name string, data ...any) (string, error) {
 	if len(data) == 1 {
 		dot = data[0]
 	}
-	out := output{capped: capped{shared: &r.buffered}, run: r}
+	out := output{shared: &r.buffered, run: r}
 	err := r.parsed.ExecuteTemplate(&out, name, dot)
 	r.buffered -= out.text.Len()
 	return out.text.String(), err

@@ -23,7 +23,7 @@ func (s *fakeStore) lease(path, text string, mode uint16) {
 	v := record.Version{HLC: record.HLC(len(s.log)+1) << 32, Write: record.ID{1}}
 	s.now[path] = Value{Path: path, Text: text, Version: v, Mode: mode, Expires: true}
 	s.past[pathVersion{path, v}] = s.now[path]
-	s.report(mirror.Change{File: mirror.File{Path: path, Version: v}})
+	s.report(mirror.Change{Path: path, Version: v})
 }
 
 // Lifetimes implements mirror.Renewer.
@@ -53,7 +53,7 @@ func (s *fakeStore) Lifetimes(_ context.Context, versions map[string]record.Vers
 func (s *fakeStore) renew(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.report(mirror.Change{File: mirror.File{Path: path, Version: s.now[path].Version}})
+	s.report(mirror.Change{Path: path, Version: s.now[path].Version})
 }
 
 func (s *fakeStore) report(c mirror.Change) {
@@ -262,7 +262,7 @@ func TestRenewedValuesOutsideOfSafeListsAreNamed(t *testing.T) {
 			store.set(Value{Path: "/web/a", Text: "A", Mode: c.mode, ExpiresAt: time.Now().Add(time.Minute)})
 			expect("before the renewal", false)
 			store.mu.Lock()
-			store.report(mirror.Change{File: mirror.File{Path: "/web/a", Version: store.now["/web/a"].Version, Mode: c.mode, Expires: time.Now().Add(time.Hour)}})
+			store.report(mirror.Change{Path: "/web/a", Version: store.now["/web/a"].Version, Mode: c.mode, Expires: time.Now().Add(time.Hour)})
 			store.mu.Unlock()
 			expect("after it", c.named)
 			store.write("/web/a", "")

@@ -45,7 +45,7 @@ func (s beatingStore) beat(ttl time.Duration, mode uint16) {
 	v := Value{Path: "/web/a", Text: time.Now().String(), Mode: mode, Expires: true, ExpiresAt: time.Now().Add(ttl)}
 	v.Version = record.Version{HLC: record.NewHLC(time.Now()), Write: record.ID{1}}
 	s.now[v.Path] = v
-	s.report(mirror.Change{File: mirror.File{Path: v.Path, Version: v.Version, Expires: v.ExpiresAt}})
+	s.report(mirror.Change{Path: v.Path, Version: v.Version, Expires: v.ExpiresAt})
 }
 
 func (s *absentStore) View(ctx context.Context, fn func(Reader) error) (string, error) {
@@ -61,7 +61,7 @@ func (s *absentStore) set(v Value) {
 	defer s.mu.Unlock()
 	v.Version, v.Expires = record.Version{HLC: record.HLC(len(s.log)+1) << 32, Write: record.ID{1}}, !v.ExpiresAt.IsZero()
 	s.now[v.Path] = v
-	s.report(mirror.Change{File: mirror.File{Path: v.Path, Version: v.Version, Expires: v.ExpiresAt}})
+	s.report(mirror.Change{Path: v.Path, Version: v.Version, Expires: v.ExpiresAt})
 }
 
 func TestExpiryWithoutTheStore(t *testing.T) {

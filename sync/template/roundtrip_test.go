@@ -136,7 +136,7 @@ func TestDocumentsSurviveEachParserAndEncoder(t *testing.T) {
 	}
 	var pairs []pair
 	for _, parse := range []string{`key "j" | parseJSON`, `key "j" | sprig_fromJson`, `key "j" | parseYAML`, `key "y" | parseYAML`} {
-		for _, encode := range strings.Fields(`toJSON toJSONPretty toUnescapedJSON toUnescapedJSONPretty sprig_toJson sprig_toPrettyJson
+		for encode := range strings.FieldsSeq(`toJSON toJSONPretty toUnescapedJSON toUnescapedJSONPretty sprig_toJson sprig_toPrettyJson
 			sprig_toRawJson toTOML toYAML toYAML|indent_2 toYAML|sprig_nindent_2 toYAML|parseYAML|toJSON`) {
 			pairs = append(pairs, pair{Consul, parse, strings.ReplaceAll(encode, "_2", " 2")})
 		}

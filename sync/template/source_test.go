@@ -56,7 +56,7 @@ func (s *fakeStore) write(pairs ...string) {
 			delete(s.now, path)
 			s.deletes[path] = v
 		}
-		s.log = append(s.log, mirror.Change{File: mirror.File{Path: path, Version: v}, Deleted: text == "", More: i+2 < len(pairs)})
+		s.log = append(s.log, mirror.Change{Path: path, Version: v, Deleted: text == "", More: i+2 < len(pairs)})
 	}
 	close(s.wake)
 	s.wake = make(chan struct{})
@@ -461,7 +461,7 @@ func TestTemplateFailsIfNoModeIsRight(t *testing.T) {
 // TestReleasedJournalsKnowTheFile holds the version of a text to that of the first release with templates: another one would run the
 // commands of all templates again after an upgrade.
 func TestReleasedJournalsKnowTheFile(t *testing.T) {
-	f := NewSource(nil, Options{Path: "/site"}).fileOf(&rendering{Result: Result{Text: []byte("site none\n"), Mode: record.MaxMode}}, record.Version{})
+	f := NewSource(nil, Options{Path: "/site"}).fileOf(&rendering{Text: []byte("site none\n"), Mode: record.MaxMode}, record.Version{})
 	const want = "b179254292339eb8a1f673a18cb06f6d3046f52468cc1b181067bf7bfa32c016"
 	if got := f.Version.String(); !strings.Contains(got, want) {
 		t.Errorf("version %s, want %s", got, want)

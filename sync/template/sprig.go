@@ -39,7 +39,7 @@ func (r *run) sprigs() template.FuncMap {
 	for name, fn := range functions {
 		functions[name] = checked(fn, nil)
 	}
-	for _, name := range strings.Fields("first last rest initial reverse compact append push prepend") {
+	for name := range strings.FieldsSeq("first last rest initial reverse compact append push prepend") {
 		replaceWithMust(functions, name, checked(functions[name], listAt(0)))
 	}
 	for name, fn := range strictSprigs(functions) {

@@ -64,7 +64,7 @@ func strictSprigs(sprig template.FuncMap) template.FuncMap {
 		"typeIsLike": func(name string, v any) bool { return name == typeOf(v) || "*"+name == typeOf(v) },
 		"kindIs":     func(name string, v any) bool { return name == kindOf(v) },
 	}
-	for _, name := range strings.Fields("addf add1f subf divf mulf maxf minf ceil floor") {
+	for name := range strings.FieldsSeq("addf add1f subf divf mulf maxf minf ceil floor") {
 		functions[name] = withFloats(sprig[name])
 	}
 	return functions

@@ -94,7 +94,7 @@ func (s *Source) passConfirmation(r *rendering, c mirror.Change, fn func(mirror.
 	if _, uses := r.Used.Version(path.Dir(c.Path)); !uses {
 		return nil
 	}
-	return fn(mirror.Change{File: mirror.File{Path: record.Confirmation(s.Path(), r.file.Version)}, Deleted: true})
+	return fn(mirror.Change{Path: record.Confirmation(s.Path(), r.file.Version), Deleted: true})
 }
 
 var errChanged = errors.New("a used value has changed")

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"syncagent/test/process"
 	"testing"
@@ -42,9 +43,7 @@ func TestHistoryIsAJudge(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			all := map[string]shown{}
-			for path, s := range good {
-				all[path] = s
-			}
+			maps.Copy(all, good)
 			delete(all, c.path)
 			if c.show != nil {
 				all[c.path] = *c.show

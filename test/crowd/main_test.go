@@ -93,7 +93,7 @@ func chooseScenes(t *testing.T) (chosen []scene) {
 	for _, s := range scenes {
 		names = append(names, s.name)
 	}
-	for _, name := range strings.Fields(strings.ReplaceAll(*only, ",", " ")) {
+	for name := range strings.FieldsSeq(strings.ReplaceAll(*only, ",", " ")) {
 		if name == "join" { // every fleet begins with it
 			continue
 		}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"syncagent/test/process"
@@ -51,9 +52,8 @@ func TestG1_HostFromAnOldImage(t *testing.T) {
 			}
 			f.Start()
 			want = map[string]string{"/of/b/old": "since", "/of/b/new": "since", "/later/b": "since", "/of/a": "since"}
-			for path, value := range c.meanwhile {
-				want[path] = value // written later
-			}
+			// written later
+			maps.Copy(want, c.meanwhile)
 			f.Converge()
 			for _, h := range f.Hosts {
 				sameValues(t, h, h.MustList("/"), want)

@@ -126,7 +126,7 @@ func (r *reader) readText(file, text string, examples []example) {
 		case language != "sh" && e.adapt == nil:
 			r.t.Fatalf("%s: nobody can type a block of %q:\n%s", file, language, block)
 		}
-		for _, name := range strings.Fields(e.on) {
+		for name := range strings.FieldsSeq(e.on) {
 			r.run(name, block)
 		}
 		r.eachSoon(e.then)

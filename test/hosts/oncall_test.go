@@ -32,7 +32,7 @@ syncagent services apply services.yaml --wait all`
 		return "echo 'server { listen 81; return 200 " + answer + "; }' | syncagent put /config/nginx/conf.d/site.conf -"
 	}
 	serve := func(hosts, answer string) (steps string) {
-		for _, name := range strings.Fields(hosts) {
+		for name := range strings.FieldsSeq(hosts) {
 			steps += name + ": curl -fsS localhost:81 | grep -x " + answer + "\n"
 		}
 		return steps

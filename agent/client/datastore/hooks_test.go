@@ -11,10 +11,9 @@ import (
 
 func TestWatchThatStartsOverReportsTheDifference(t *testing.T) {
 	var calls []string
-	h := &hooks{d: &Datastore{root: "/app"}, versions: map[string]string{}, start: make(chan error, 1), Options: Options{
+	h := &hooks{d: &Datastore{root: "/app"}, versions: map[string]string{}, start: make(chan error, 1),
 		PutHook:    func(k ds.Key, _ []byte) { calls = append(calls, "put "+k.String()) },
-		DeleteHook: func(k ds.Key) { calls = append(calls, "delete "+k.String()) },
-	}}
+		DeleteHook: func(k ds.Key) { calls = append(calls, "delete "+k.String()) }}
 	put := func(name, version string) *apiv1.Event {
 		return &apiv1.Event{Type: apiv1.EventType_EVENT_TYPE_PUT, Entry: &apiv1.Entry{Path: "/app/" + name, Version: version}}
 	}

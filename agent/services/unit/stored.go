@@ -73,7 +73,7 @@ type Stored struct {
 // Read reads the file of the service with this kind and name. A file with invalid settings is no error: its service can be listed,
 // replaced and removed.
 func (s *Service) Read() (Stored, error) {
-	now := Stored{Service: Service{Kind: s.Kind, Name: s.Name}}
+	now := Stored{Kind: s.Kind, Name: s.Name}
 	file := s.File()
 	text, err := os.ReadFile(file)
 	if file == s.envFile() {

@@ -42,7 +42,7 @@ func (t *Turn) writeFeed() error {
 
 // feedRow returns the row that writeFeed has added.
 func (t *Turn) feedRow() feed.Row {
-	return feed.Row{Place: feed.Place{Number: t.loop.counters.Feed, Run: t.loop.run}, Items: t.feed}
+	return feed.Row{Number: t.loop.counters.Feed, Run: t.loop.run, Items: t.feed}
 }
 
 // Durable makes a row of the change feed, and all before it, survive a power cut. Watches that ask at the same time

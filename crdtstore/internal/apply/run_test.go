@@ -28,7 +28,7 @@ func TestIdleWhateverFallsDueNext(t *testing.T) {
 		(^record.HLC(0)).Milli(): time.Minute,
 		math.MaxInt64:            time.Minute,
 	} {
-		l := &Loop{Wants: missing.New(nil), Config: Config{Clock: clock.New(stillClock(now))}, memory: memory{wake: wake}}
+		l := &Loop{Wants: missing.New(nil), Clock: clock.New(stillClock(now)), wake: wake}
 		if got := l.idle(); got != want {
 			t.Errorf("with something due at %d the loop sleeps for %s, want %s", wake, got, want)
 		}

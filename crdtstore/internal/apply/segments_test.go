@@ -3,8 +3,6 @@ package apply
 import (
 	"slices"
 	"testing"
-
-	"syncagent/crdtstore/internal/schema"
 )
 
 // TestPassTakesNoMoreThanItsRoom holds that the pass begins with the segments that give back most, and leaves those for which it has no room.
@@ -12,7 +10,7 @@ func TestPassTakesNoMoreThanItsRoom(t *testing.T) {
 	t.Parallel()
 	g := segments{all: make(map[uint64]*segment)}
 	for number, live := range map[uint64]uint32{1: 40, 2: 10, 3: 90, 4: 60} {
-		g.all[number] = &segment{Segment: schema.Segment{Size: 100, Live: live, Withdrawn: number == 4}}
+		g.all[number] = &segment{Size: 100, Live: live, Withdrawn: number == 4}
 	}
 	for room, want := range map[uint64][]uint64{0: nil, 49: {2}, 50: {1, 2}, 110: {1, 2, 4}} {
 		g.choose(room)

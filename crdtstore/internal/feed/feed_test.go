@@ -7,7 +7,7 @@ import (
 )
 
 func row(number uint64, paths ...string) Row {
-	r := Row{Place: Place{Number: number, Run: 7}}
+	r := Row{Number: number, Run: 7}
 	for _, path := range paths {
 		r.Items = append(r.Items, schema.FeedItem{Path: path})
 	}

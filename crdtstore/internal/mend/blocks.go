@@ -93,7 +93,7 @@ func (m *mender) readBlocks(v disk.View) error {
 		if err != nil || !bytes.Equal(key, schema.BlockKey(b.Digest)) {
 			return m.delete(key)
 		}
-		m.blocks = append(m.blocks, header{Position: chain.Position{ID: chain.Of(b), Seq: b.Seq}, digest: b.Digest, prev: b.Prev, height: b.Priority})
+		m.blocks = append(m.blocks, header{ID: chain.Of(b), Seq: b.Seq, digest: b.Digest, prev: b.Prev, height: b.Priority})
 		m.takeMarks(b)
 		return nil
 	})

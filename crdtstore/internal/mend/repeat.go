@@ -91,7 +91,7 @@ func (r *repeater) flush() error {
 	if len(r.next.Writes) == 0 {
 		return nil
 	}
-	h := header{Position: chain.Position{ID: r.last.ID, Seq: r.last.Seq + 1}, prev: r.last.digest, height: r.last.height + 1}
+	h := header{ID: r.last.ID, Seq: r.last.Seq + 1, prev: r.last.digest, height: r.last.height + 1}
 	links := []record.Digest{cmp.Or(h.prev, record.DigestOf(record.GenesisBlock(r.Network, 0)))}
 	bundle := h.block().Bundle
 	bundle.Writes = r.next.Writes

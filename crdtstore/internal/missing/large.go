@@ -42,7 +42,7 @@ func (l *List) noteEnded(o *want) {
 	if len(l.ended) == maxLarge {
 		l.ended = l.ended[1:]
 	}
-	l.ended = append(l.ended, endedWant{Slot: Slot{Want: o.Want, Tags: o.Tags}})
+	l.ended = append(l.ended, endedWant{Want: o.Want, Tags: o.Tags})
 }
 
 // AnyLarge reports whether Large may return something.

@@ -34,7 +34,7 @@ func (s stored) has(_ record.Tag, ids ...record.ID) bool {
 func slotOf(i int, chunks []record.ID, tags ...record.Tag) Slot {
 	var path record.Tag
 	binary.BigEndian.PutUint64(path[:], uint64(i))
-	return Slot{Want: record.Want{PathKey: path, Version: record.Version{HLC: record.HLC(i + 1)}}, Tags: append(tags, path), Chunks: chunks}
+	return Slot{PathKey: path, Version: record.Version{HLC: record.HLC(i + 1)}, Tags: append(tags, path), Chunks: chunks}
 }
 
 // TestG10_WhatNobodyHasHoldsUpNothing: very many entries, or chunks, are wanted of members that may not have them. One look for a
@@ -83,7 +83,7 @@ func TestUpdate(t *testing.T) {
 	}{{[]int{9, 7, 5}, true}, {[]int{9, 7, 5}, false}, {[]int{8, 5}, true}, {[]int{5}, false}, {nil, false}} {
 		var slots []Slot
 		for _, v := range c.missing {
-			slots = append(slots, Slot{Want: record.Want{PathKey: path, Version: version(v)}, Tags: []record.Tag{path}})
+			slots = append(slots, Slot{PathKey: path, Version: version(v), Tags: []record.Tag{path}})
 		}
 		l.Update(path, slots)
 		if i == 0 {

@@ -121,7 +121,7 @@ func TestKnockFindsAListenerAndNamesARefusal(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
-	d, a := &Dialer{}, attempt{Target: peeraddr.Target{ID: "peer"}, addrs: []ma.Multiaddr{at, other}, ways: tcpAndKnock, knocks: true}
+	d, a := &Dialer{}, attempt{ID: "peer", addrs: []ma.Multiaddr{at, other}, ways: tcpAndKnock, knocks: true}
 	d.o.Host = listeningHost{at: []ma.Multiaddr{at}}
 	if r := d.try(t.Context(), a); r.there {
 		t.Error("this host has answered its own knock")

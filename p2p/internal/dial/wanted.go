@@ -111,7 +111,7 @@ func (p *plan) wanted(bootstrap []peeraddr.Target, connected map[peer.ID]bool, n
 	lost, resting := 0, 0                       // so far
 	add := func(m member, isLost bool) {
 		st := p.stateOf(m, len(connected), now)
-		a := attempt{Target: peeraddr.Target{ID: m.id}, addrs: m.addrs, state: st, turn: queued, rare: p.restsUnproven(m)}
+		a := attempt{ID: m.id, addrs: m.addrs, state: st, turn: queued, rare: p.restsUnproven(m)}
 		isBootstrap := slices.ContainsFunc(bootstrap, func(t peeraddr.Target) bool { return t.Peer() == m.id })
 		if isLost && lost < lostFew && !a.rare && !isBootstrap {
 			a.turn = lostLast

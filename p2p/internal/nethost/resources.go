@@ -52,8 +52,8 @@ func newResources() (network.ResourceManager, error) {
 		},
 	}
 	newConns := &rate.Limiter{SubnetRateLimiter: rate.SubnetLimiter{
-		IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: 50, Burst: 200}}},
-		IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 64, Limit: rate.Limit{RPS: 50, Burst: 200}}},
+		IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, RPS: 50, Burst: 200}},
+		IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 64, RPS: 50, Burst: 200}},
 		GracePeriod:      time.Minute,
 	}}
 	return rcmgr.NewResourceManager(

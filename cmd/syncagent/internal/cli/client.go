@@ -99,7 +99,7 @@ func (env *Env) dialAgent() (*client.Client, error) {
 // dialServers returns a client of the agents that --server names, with the certificates of the other flags.
 func (env *Env) dialServers() (*client.Client, error) {
 	var targets []client.Target
-	for _, address := range strings.Split(env.Server.Address, ",") {
+	for address := range strings.SplitSeq(env.Server.Address, ",") {
 		t := env.Server
 		var socket bool
 		t.Address, socket = strings.CutPrefix(address, "unix:")

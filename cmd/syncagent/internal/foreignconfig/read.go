@@ -316,8 +316,8 @@ func confdKeys(setting any) ([]any, error) {
 // confdDir returns the directory of confd for a resource: the one above conf.d, or else above the resource's own directory.
 func confdDir(resource string) (string, error) {
 	resource, err := filepath.Abs(resource)
-	if at := strings.LastIndex(resource, "/conf.d/"); at >= 0 {
-		return resource[:at+1], err
+	if above, _, found := strings.CutLast(resource, "/conf.d/"); found {
+		return above + "/", err
 	}
 	return filepath.Dir(filepath.Dir(resource)), err
 }

@@ -14,7 +14,7 @@ func TestLossLines(t *testing.T) {
 		hosts = append(hosts, fmt.Sprintf("web%02d", i+1))
 	}
 	at := func(prefix string, paths, unseen int, who ...string) acl.ReadLoss {
-		return acl.ReadLoss{Who: who, Prefix: prefix, Live: acl.Live{Paths: paths, Unseen: unseen}}
+		return acl.ReadLoss{Who: who, Prefix: prefix, Paths: paths, Unseen: unseen}
 	}
 	for _, c := range []struct {
 		name  string

@@ -31,7 +31,7 @@ type startOptions struct {
 
 // Start returns the command `syncagent rollout start`.
 func Start(env *cli.Env) *cobra.Command {
-	o := startOptions{Plan: rollout.Plan{Hold: rollout.DefaultHold, Timeout: rollout.DefaultTimeout}}
+	o := startOptions{Hold: rollout.DefaultHold, Timeout: rollout.DefaultTimeout}
 	cmd := &cobra.Command{
 		Use:   "start PREFIX --from DIR",
 		Short: "Change files on a few hosts first, then on all",

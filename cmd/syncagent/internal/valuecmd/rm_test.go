@@ -15,7 +15,6 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
 )
@@ -94,7 +93,7 @@ func TestRemoveTreeKeepsNoPathsInMemory(t *testing.T) {
 	env := cliOf(t, agent)
 	env.Timeout = time.Minute
 	before := clitest.LiveHeap()
-	err := runRm(t.Context(), env, []string{"/many"}, rmOptions{recursive: true, yes: true, Options: writer.Options{Wait: "all", Stage: "stored"}})
+	err := runRm(t.Context(), env, []string{"/many"}, rmOptions{recursive: true, yes: true, Wait: "all", Stage: "stored"})
 	if err != nil {
 		t.Fatal(err)
 	}

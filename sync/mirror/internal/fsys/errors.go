@@ -16,8 +16,7 @@ func Describe(err error) string {
 	case errors.Is(err, syscall.EXDEV):
 		return "it lies on another mount than the mirror's directory, and a change that is checked or rolled back cannot reach it"
 	}
-	var at *fs.PathError
-	if errors.As(err, &at) { // its path is known, or a temporary one
+	if at, ok := errors.AsType[*fs.PathError](err); ok { // its path is known, or a temporary one
 		text := strings.Replace(err.Error(), at.Error(), at.Op+": "+at.Err.Error(), 1)
 		text, _, _ = strings.Cut(text, "\n") // what follows is of cleaning up
 		return text

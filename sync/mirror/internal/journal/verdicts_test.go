@@ -19,7 +19,7 @@ func wrote(path string, content byte, triggers ...string) Record {
 }
 
 func ended(tests progress.Tests) Record {
-	return Record{End: &StepEnd{Evidence: progress.Evidence{Tests: tests, InTurn: true}}}
+	return Record{End: &StepEnd{Tests: tests, InTurn: true}}
 }
 
 func saw(name string, seq uint64, failed string) Record {
@@ -30,7 +30,7 @@ func TestG14_VerdictOnAChange(t *testing.T) {
 	t.Parallel()
 	const check, command, probe = progress.TestCheck, progress.TestCommand, progress.TestProbe
 	verdict := func(r progress.Result, why string, tests progress.Tests) progress.Verdict {
-		return progress.Verdict{Result: r, Why: why, Evidence: progress.Evidence{Tests: tests, InTurn: true}}
+		return progress.Verdict{Result: r, Why: why, Tests: tests, InTurn: true}
 	}
 	passed := func(tests progress.Tests) progress.Verdict { return verdict(progress.ResultPassed, "", tests) }
 	open, refused := progress.Verdict{Result: progress.ResultOpen}, verdict(progress.ResultRefused, `trigger "t": exit 1`, 0)
@@ -39,7 +39,7 @@ func TestG14_VerdictOnAChange(t *testing.T) {
 	proof := progress.Evidence{Tests: probe, Template: "t", InTurn: true}
 	textPassed := Record{End: &StepEnd{Evidence: proof}}
 	textUndone := func(template string) Record {
-		return Record{End: &StepEnd{Evidence: progress.Evidence{Template: template}, Undone: true}}
+		return Record{End: &StepEnd{Template: template, Undone: true}}
 	}
 	for name, c := range map[string]struct {
 		lines []Record

@@ -57,8 +57,8 @@ func (s Set) Covers(path string) bool { return len(s) > 0 && (s[path] || s.HasAn
 
 // Parent returns the directory of a relative path, "." for the root.
 func Parent(rel string) string {
-	if i := strings.LastIndexByte(rel, '/'); i >= 0 {
-		return rel[:i]
+	if dir, _, found := strings.CutLast(rel, "/"); found {
+		return dir
 	}
 	return "."
 }

@@ -127,7 +127,7 @@ func (p *Point) Keep(r Root, paths []string) error {
 // KeepAbsence has Restore remove a root that is missing now, unless Keep gets paths in it. It is for a root that may stand in the place
 // of a file.
 func (p *Point) KeepAbsence(r Root) error {
-	e := entry{Root: Root{Dir: filepath.Dir(r.Dir)}, Path: filepath.Base(r.Dir)}
+	e := entry{Dir: filepath.Dir(r.Dir), Path: filepath.Base(r.Dir)}
 	_, known := p.entries[e.key()]
 	if _, err := (fsys.OS{}).Lstat(r.Dir); !known && errors.Is(err, fs.ErrNotExist) {
 		p.add(e)

@@ -228,7 +228,7 @@ func (s *Stepper) laterWrites(ctx context.Context, waiting []difference, had, no
 	for path, l := range lifetimes {
 		by := cmp.Or(candidates[path], l.Deleted)
 		if by.HLC > began && l.Expires.IsZero() {
-			later = append(later, difference{Planned: Planned{Path: path, Version: candidates[path]}, by: by})
+			later = append(later, difference{Path: path, Version: candidates[path], by: by})
 		}
 	}
 	return later, err

@@ -10,7 +10,7 @@ func TestG14_WhatGoesLiveWithoutLaterWrites(t *testing.T) {
 	t.Parallel()
 	lasting := func(path string, write byte) difference {
 		v := record.Version{HLC: record.HLC(write), Write: record.ID{write}}
-		return difference{Planned: Planned{Path: path, Version: v}, by: v}
+		return difference{Path: path, Version: v, by: v}
 	}
 	leased := func(path string, write byte) difference {
 		d := lasting(path, write)
