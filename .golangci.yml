@@ -15,7 +15,6 @@ linters:
     - errcheck
     - errname
     - errorlint
-    - forbidigo
     - gocritic
     - gosec
     - govet
@@ -38,10 +37,6 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
-    forbidigo:
-      forbid:
-        - pattern: ^synctest\.Test$
-          msg: use bubble.Test, which does not crash the race detector
     gocritic:
       disable-all: true
       enabled-checks:

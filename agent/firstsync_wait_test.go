@@ -2,9 +2,8 @@ package agent
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestBootWaitsForMissingValues(t *testing.T) {
@@ -15,7 +14,7 @@ func TestBootWaitsForMissingValues(t *testing.T) {
 		"nobody has it":      {synced: time.Second, arrives: never, want: catchUpWait},
 		"nobody answers":     {synced: never, want: catchUpWait},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			awaitComplete(t.Context(), func() bool { return time.Since(began) >= c.synced }, func() int {
 				if time.Since(began) < c.arrives {

@@ -7,9 +7,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func readBackup(t *testing.T, file []byte) *BackupReader {
@@ -76,7 +75,7 @@ func TestG15_BackupRecordsWhatHasNotArrived(t *testing.T) {
 // In a busy network some value is always on its way. Only those count that were awaited when the backup began.
 func TestG15_BackupWaitsForWhatIsOnItsWay(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, a, b, c := three(t, 1)
 		defer a.stop()
 		defer b.stop()

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 )
@@ -445,7 +445,7 @@ func TestStubOfAnExpiredFloorIsSentAsItIs(t *testing.T) {
 // The acceptance asks for a rewrite, and so does the drop after the mirrors have answered.
 func TestSlowMirrorsCauseNoSecondRewrite(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, m := newTestNet(t, 1), &mirrors{}
 		a := n.startWithMirrors("a", newMemKV(), m)
 		a.apply(n.openPolicy())

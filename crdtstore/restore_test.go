@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -346,7 +346,7 @@ func (nd *node) flipIn(text string) {
 // However long a large store takes to apply a policy, a backup waits for it.
 func TestG15_BackupWaitsForASlowPolicy(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := newTestNet(t, 1)
 		a := n.start("a", nil)
 		a.apply(n.openPolicy())

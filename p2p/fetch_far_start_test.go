@@ -3,9 +3,9 @@ package p2p
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -17,7 +17,7 @@ func TestSeekerHurriesOnlyAfterItsStart(t *testing.T) {
 		fetchEvery + hurryEvery/2: fetchEvery + hurryEvery,
 		hurryFor + hurryEvery/2:   hurryFor + fetchEvery,
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			began := time.Now()

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
@@ -151,7 +151,7 @@ func TestHandshakerShowsThePolicyOnlyToThoseItNames(t *testing.T) {
 func TestAdmissionReportsOnceThatNoMemberIsReached(t *testing.T) {
 	a, _ := twoReplicas(t)
 	pinned := newSession(record.KeyOf(testKey(t)), bootstrap)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		messages := make(chan string, 100)
 		ad := &admission{self: a.self, gate: testGater(t, a), sessions: tableOf(pinned), book: must(addrbook.Open("")), replica: a,
 			alarm: func(_, message string) { messages <- message }}
@@ -225,7 +225,7 @@ func TestBroadcasterPushesPrivateEntriesToTheirReaders(t *testing.T) {
 }
 
 func TestQuerierFindsARelay(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		keys, policy := testMembers(t, 4)
 		a, relay, far, off := newFake(keys[0], policy), newSession(policy.Keys[1], member), policy.Keys[2], policy.Keys[3]
 		there := &querier{onDemand: &onDemand{sessions: newSessionTable()}, sessions: tableOf(newSession(far, member))}
@@ -253,7 +253,7 @@ func TestSeekerLetsAFailedHolderRest(t *testing.T) {
 	holder := newSession(record.KeyOf(testKey(t)), member)
 	holder.over = newSession(record.KeyOf(testKey(t)), member)
 	for failure, rest := range map[error]time.Duration{errNoAnswer: restFailed, codec.ErrRefused: restRefused} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var asked []time.Time
 			ctx, cancel := context.WithTimeout(t.Context(), rest+3*fetchEvery)
 			defer cancel()

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
@@ -38,7 +38,7 @@ func poll(q *querier, s *session, each, total time.Duration) {
 
 func TestMemberThatDoesNotAnswerIsAskedEverMoreRarely(t *testing.T) {
 	for each, rare := range map[time.Duration]bool{5 * time.Second: true, time.Second: false} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			const watched = 10 * time.Minute
 			q, s, sent := askedInVain(t)
 			poll(q, s, each, watched)
@@ -52,7 +52,7 @@ func TestMemberThatDoesNotAnswerIsAskedEverMoreRarely(t *testing.T) {
 func TestDistantMemberRestsOnlyIfItHadTimeToAnswer(t *testing.T) {
 	for _, relayed := range []bool{false, true} {
 		for each, rare := range map[time.Duration]bool{3 * time.Second: false, limits.Frame: true} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				const polls = 100
 				q, s, sent := askedInVain(t)
 				if relayed {
@@ -70,7 +70,7 @@ func TestDistantMemberRestsOnlyIfItHadTimeToAnswer(t *testing.T) {
 }
 
 func TestPromptPongEndsTheRestOfAMember(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slow slowMembers
 		s := newSession(record.PublicKey{1}, member)
 		slow.noteUnanswered(s.key, time.Now().Add(-time.Minute))

@@ -3,9 +3,9 @@ package p2p
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
@@ -74,7 +74,7 @@ func TestG14_LoadedShopAsksOnlyAHubThatHasReturned(t *testing.T) {
 }
 
 func TestRollCallRestsOnlyWhileManyConnectionsStayTheSame(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var all []*session
 		for range neighbours + 1 {
 			all = append(all, new(session))

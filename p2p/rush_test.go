@@ -2,9 +2,9 @@ package p2p
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p/internal/addrbook"
 )
@@ -18,7 +18,7 @@ func TestRushTakesManyNewHosts(t *testing.T) {
 		"one new host":  {40, 1, false},
 		"many":          {40, rushHosts, true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			keys, policy := testMembers(t, c.members)
 			r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}
 			for i, key := range keys {
@@ -42,7 +42,7 @@ func TestRushTakesManyNewHosts(t *testing.T) {
 
 // A new host learns of all members at once, and of further ones perhaps only by its next sync.
 func TestNewHostStaysInALargeRushUntilItsNextSync(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := suddenRush(t, 250)
 		time.Sleep(r.rest() + maxQuietWait)
 		if !r.lasts() {
@@ -53,7 +53,7 @@ func TestNewHostStaysInALargeRushUntilItsNextSync(t *testing.T) {
 
 // Shops behind NAT get no hints during a rush, and many of them no gossip.
 func TestRushOfAHundredHostsEndsSoon(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := suddenRush(t, 100)
 		if !r.lasts() {
 			t.Fatal("no rush")
@@ -77,7 +77,7 @@ func suddenRush(t *testing.T, members int) *rush {
 }
 
 func TestLongRushOutlastsAStall(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		keys, policy := testMembers(t, 100)
 		all := policy.Keys
 		r := &rush{replica: newFake(keys[0], policy), book: must(addrbook.Open(""))}

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
@@ -162,7 +162,7 @@ func TestWriteCostsTheSameInALargeNetwork(t *testing.T) {
 func TestDigestOfAMomentAgoNeedsNoSync(t *testing.T) {
 	r := newFake(testKey(t), nil)
 	sy := &syncer{replica: r, past: newPastDigests()}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sy.noteBlocks()
 		before := r.BlockDigest()
 		time.Sleep(time.Hour)
@@ -191,7 +191,7 @@ func TestSlowSyncThatBringsNothingRestsOnlyInALargeNetwork(t *testing.T) {
 		"it brings blocks": {partial: true, blocks: 1},
 		"it ends in a cut": {partial: true, err: errSliceOver},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newFake(testKey(t), nil)
 			sy := &syncer{replica: r, isPartial: func() bool { return c.partial }, stats: newCounters(), log: slog.New(slog.DiscardHandler)}
 			outcome := synced{began: uptime(), blocks: c.blocks}

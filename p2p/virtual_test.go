@@ -4,11 +4,11 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/internal/bubble"
 	"syncagent/p2p/internal/nethost"
 	"syncagent/test/wire"
 )
@@ -32,7 +32,7 @@ func virtual(t *testing.T, test func(*testing.T)) {
 func virtualWithLatency(t *testing.T, latency time.Duration, test func(*testing.T)) {
 	t.Helper()
 	const places = 24
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &simulation{Network: wire.New(places, latency, 0)}
 		simulations.Store(t, s)
 		t.Cleanup(func() {

@@ -3,10 +3,10 @@ package alarm
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/p2p"
 )
 
@@ -90,7 +90,7 @@ func TestReplication(t *testing.T) {
 		"disk full": {func(int) moment { return moment{peers: []p2p.PeerStatus{ahead}, alarm: "disk-full"} }, "disk-full", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var now moment
 				g := Replication{
 					Peers: func() []p2p.PeerStatus { return now.peers }, Missing: func() int { return now.missing }, Alarms: New(slog.New(slog.DiscardHandler)),

@@ -6,9 +6,9 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 )
 
@@ -43,7 +43,7 @@ func TestDial(t *testing.T) {
 		{"only the last address works", 0, []string{"silent", "refuses", "silent", "answers"}, "answers:7426", 2 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				lookup := func(ctx context.Context, _ string) ([]string, error) {
 					pause.For(ctx, c.lookup)
 					return c.ips, ctx.Err()

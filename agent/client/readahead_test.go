@@ -9,7 +9,6 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 )
 
 // numbered returns a list of messages of a quarter of aheadBytes, whose cursors count them.
@@ -25,7 +24,7 @@ func numbered(count int64, received *atomic.Int64) func() (*apiv1.ListResponse, 
 
 func TestListKeepsMovingWhileItsReaderStalls(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var received atomic.Int64
 		messages := readAhead(t.Context(), numbered(100, &received))
 		time.Sleep(aheadPeriod / 2)
@@ -51,7 +50,7 @@ func TestListKeepsMovingWhileItsReaderStalls(t *testing.T) {
 
 func TestListIsNotReadAheadOfAFastReader(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var received atomic.Int64

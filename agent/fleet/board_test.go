@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -12,7 +13,6 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
 	"syncagent/p2p"
@@ -56,7 +56,7 @@ func (n *movingNetwork) Report(ctx context.Context, key record.PublicKey) ([]byt
 }
 
 func TestBoardShowsNoAnswerThatHasCeasedToHold(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &movingNetwork{}
 		n.states.Store("db1", "frozen")
 		n.states.Store("db2", "relayed")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -21,7 +22,6 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -138,7 +138,7 @@ func TestOldDeletesAreConfirmedWithoutTheirNames(t *testing.T) {
 		"earlier release": {prepare: func(n *pair) { n.older = true }, byName: true},
 	} {
 		for _, left := range []string{"", oneDelete} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := newPair(t)
 				n.files.left = left
 				c.prepare(n)

@@ -3,11 +3,11 @@ package fleet_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 )
 
@@ -36,7 +36,7 @@ func TestCompactionChangesNeitherDeadlineNorOutcomeOfLeave(t *testing.T) {
 		"the handover fails": {compacter{succeeds: true}, false, 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n, began := newNetwork(t), time.Now()
 				m, reader := n.all["web1"], n.all["db1"]
 				m.own.Leaver, m.copies = &c.store, values(1, n.keys("db1"))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,7 +15,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 )
 
@@ -42,7 +42,7 @@ func TestG1_LeaveNeedsAHostThatStays(t *testing.T) {
 		"nobody else has the policy": {func(n *network, _ *crdtstore.Copy) { n.all["web1"].store.InForce = fake.Policy(2, "/") }, "the policy", 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := newNetwork(t)
 				web1 := n.all["web1"]
 				web1.copies, n.all["db1"].copies = values(1, n.keys("db1")), values(1, nil)
@@ -67,7 +67,7 @@ func TestG1_LeaveNeedsAHostThatStays(t *testing.T) {
 }
 
 func TestG1_HostsThatLeaveDoNotVouchForEachOther(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		a, b := n.all["web1"], n.all["web2"]
 		a.copies, b.copies = values(1, n.keys("web2")), values(1, n.keys("web1"))
@@ -84,7 +84,7 @@ func TestG1_HostsThatLeaveDoNotVouchForEachOther(t *testing.T) {
 
 // One value whose reader is away must not use up the time of all others, and one reader that has everything is the only one asked.
 func TestLeaveWithManyValues(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const count = 3*progress.MaxHolds + 5
 		n := newNetwork(t)
 		web1 := n.all["web1"]
@@ -105,7 +105,7 @@ func TestG1_StopWaitsUntilAReaderHasTheWrites(t *testing.T) {
 		after, least, most time.Duration
 		handedOver         bool
 	}{{0, 0, time.Second / 2, true}, {time.Second, time.Second, 2 * time.Second, true}, {time.Hour, 3 * time.Second, 3 * time.Second, false}} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n, began := newNetwork(t), time.Now()
 			h, reader := n.all["web1"], n.all["db1"]
 			h.copies, reader.copies, reader.from = values(300, n.keys("web2", "db1", "db2")), values(300, nil), began.Add(c.after)

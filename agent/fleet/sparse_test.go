@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -17,7 +18,6 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -99,7 +99,7 @@ func TestCatchUpWithAHostThatIsNotConnected(t *testing.T) {
 		"it has more":     {digest: func(host) string { return "other" }},
 		"it has fewer":    {digest: func(host) string { return "other" }, caughtUp: true, done: true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := &largeNetwork{caughtUp: c.caughtUp}
 			h, _ := hostInLargeNetwork(t, n)
 			n.report = &apiv1.HostReport{BlockDigest: c.digest(h)}
@@ -124,7 +124,7 @@ func TestUnconnectedHostWithTheSameBlocksIsNotBehind(t *testing.T) {
 }
 
 func TestWaitConnectedKeepsAHostWhoseIdleConnectionEnds(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &largeNetwork{}
 		h, _ := hostInLargeNetwork(t, n)
 		version, err := h.store.Write(t.Context(), []crdtstore.Op{{Path: "/p", Value: []byte("1")}})
@@ -144,7 +144,7 @@ func TestWaitConnectedKeepsAHostWhoseIdleConnectionEnds(t *testing.T) {
 
 func TestWaitConnectedAsksOnlyItsHostsForTheirSplay(t *testing.T) {
 	for frozen, want := range map[bool]time.Duration{true: 0, false: time.Minute + 10*time.Second} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			h, _ := hostInLargeNetwork(t, &largeNetwork{frozen: frozen, report: &apiv1.HostReport{SplayMs: time.Minute.Milliseconds()}})
 			version, err := h.store.Write(t.Context(), []crdtstore.Op{{Path: "/p", Value: []byte("1")}})
 			if err != nil {

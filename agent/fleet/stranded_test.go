@@ -3,12 +3,12 @@ package fleet_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -39,7 +39,7 @@ func TestG1_GuardAsksForTheVersion(t *testing.T) {
 		"an absent host may have it":  {func(_ context.Context, l, _ *member) { l.copies, l.away = nil, true }, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := newNetwork(t)
 				n.all["db1"].copies = has
 				c.prepare(t.Context(), n.all["db1"], n.all["db2"])

@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -10,7 +11,6 @@ import (
 	"syncagent/agent/fake"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -44,7 +44,7 @@ func TestStoppedSingleFileConfirmsOnlyItsOwnRemoval(t *testing.T) {
 		{"/p/hosts", "/", alarmcode.MirrorStalled},
 		{"/p/hosts", deleted, alarmcode.MirrorGone},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			others := &reporting{stage: progress.StageStored}
 			h := newHost(t, others)
 			h.store.InForce = fake.Policy(2, c.askerReads)

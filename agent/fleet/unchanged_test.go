@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -15,7 +16,6 @@ import (
 	"syncagent/agent/fake"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/p2p"
@@ -81,7 +81,7 @@ func TestWaitForUnchangedAsksOnlyWhatIsInDoubt(t *testing.T) {
 		"paused at some time": {report: alarm(alarmcode.MirrorPaused, time.Hour), has: stored, want: mirrored, asks: true, fails: true},
 		"stopped before":      {report: alarm(alarmcode.MirrorGone, -time.Hour), has: stored, want: mirrored, asks: true, fails: true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			others := &reporting{stage: c.has}
 			h := newHost(t, others)
 			if c.deleted {

@@ -3,13 +3,13 @@ package fleet_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -50,7 +50,7 @@ func (n *farNetwork) Follow(ctx context.Context, peer record.PublicKey, of []pro
 func TestQuickHostDoesNotHideOneOnASlowLine(t *testing.T) {
 	for _, delay := range []time.Duration{5 * time.Second, 9 * time.Second} {
 		for _, fault := range []string{"", "its check fails"} {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				h := newHost(t, &farNetwork{delay: delay, fault: fault})
 				r, err := h.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{
 					Paths: []string{"/web", "/db"}, Version: record.Version{HLC: 1}.WriteString(), Stage: apiv1.Stage_STAGE_MIRRORED, Agents: 1,

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/acl"
@@ -13,7 +14,6 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 
@@ -94,7 +94,7 @@ func TestWaitForConnectedHostsGoesOnWithoutThoseThatLeave(t *testing.T) {
 
 func TestWaitForConnectedHostsKeepsThoseThatHaveAnswered(t *testing.T) {
 	for stage, done := range map[progress.Stage]bool{progress.StageNone: false, progress.StageStored: true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHost(t, &leavingNetwork{answer: progress.Progress{Of: []progress.Reached{{Stage: stage}}}})
 			answer, err := s.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String(), Connected: true}))
 			if err != nil || answer.Msg.GetDone() != done || !slices.Equal(answer.Msg.GetUnreached(), []string{"db2"}) {
@@ -119,7 +119,7 @@ func (n *laggingNetwork) Follow(context.Context, record.PublicKey, []progress.Pa
 
 func TestWaitGivesAHostTimeToGetTheNewestPolicy(t *testing.T) {
 	for lag, done := range map[time.Duration]bool{3 * time.Second: true, time.Hour: false} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHost(t, &laggingNetwork{until: time.Now().Add(lag)})
 			answer, err := s.Wait(asAgent(t), connect.NewRequest(&apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String()}))
 			if err != nil || answer.Msg.GetDone() != done {
@@ -137,7 +137,7 @@ func TestG7_NarrowCallerLearnsOnlyWhichHostHoldsAChangeBack(t *testing.T) {
 		"mirror hush: held back: db1 stopped it: /hush/key": "held back by db1;",
 		"mirror hush: held back: /hush/key":                 "a mirror or a trigger there fails;",
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHost(t, &leavingNetwork{answer: progress.Progress{Fault: fault}})
 			narrow := access.WithCaller(t.Context(), &access.Caller{Name: "ci", Rights: fake.OnlyBelow{Write: []string{"/p"}}})
 			answer, err := s.Wait(narrow, connect.NewRequest(&apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String()}))
@@ -249,7 +249,7 @@ func TestG1_WaitCountsCopiesOfEachPath(t *testing.T) {
 		"more than may read each path": {3, func(context.Context, *member) {}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := newNetwork(t)
 				text := "syncagent-policy 1\n* peer\nweb1 / write\nweb2 /web read\ndb1 /db read\ndb2 /db read\n"
 				for name, m := range n.all {
@@ -336,7 +336,7 @@ func TestWaitOutlastsTheStopOfAHostThatHasPassed(t *testing.T) {
 		"the stop lasts":   {passed, time.Hour, 15 * time.Second, false},
 		"the canary fails": {failed, time.Hour, time.Second / 10, false},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			s := newHost(t, &repairedNetwork{canary: c.canary, until: began.Add(c.stop)})
 			r := &apiv1.WaitRequest{Path: "/p", Version: record.Version{HLC: 1}.String(), Stage: apiv1.Stage_STAGE_TRIGGERED, Timeout: durationpb.New(5 * time.Minute)}

@@ -7,9 +7,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 // TestWatchdogIsSilentWhileTheDiskHangs holds that the service manager hears of an agent only when its disk answers.
@@ -52,7 +51,7 @@ func TestWatchdogSpeaksBetweenSlowSteps(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	t.Setenv("WATCHDOG_PID", "")
 	t.Setenv("WATCHDOG_USEC", "60000000")
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer stop()
 		began, lastSign := time.Now(), time.Now()

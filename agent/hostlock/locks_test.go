@@ -6,15 +6,15 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 )
 
 func TestG17_SecondHostWaitsUntilTheFirstIsDone(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		web1.mustGet()
 		if answer := web2.mustWait("web1 blocks the restart lock /locks/db: it has held it since"); !answer.GetBlocked() {
@@ -26,7 +26,7 @@ func TestG17_SecondHostWaitsUntilTheFirstIsDone(t *testing.T) {
 }
 
 func TestG17_SilentHostBlocksUntilItAnswers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		web2.stop()
 		web1.mustWait("web2 blocks the restart lock /locks/db: it has not answered since " + time.Now().UTC().Format(time.RFC3339))
@@ -36,7 +36,7 @@ func TestG17_SilentHostBlocksUntilItAnswers(t *testing.T) {
 }
 
 func TestG17_CrashKeepsTheLock(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		before := web1.mustGet()
 		web1.stop()
@@ -51,7 +51,7 @@ func TestG17_CrashKeepsTheLock(t *testing.T) {
 func TestG17_HostsThatRegisterTogetherMeetFirst(t *testing.T) {
 	// The values take less time than one call of meet waits for them, and more.
 	for _, delay := range []time.Duration{time.Second, 2 * meetTime} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			web1, web2 := newCluster(t, delay)
 			web1.start()
 			web2.start()
@@ -68,7 +68,7 @@ func TestG17_HostsThatRegisterTogetherMeetFirst(t *testing.T) {
 }
 
 func TestG17_HostDoesNotRegisterWithoutItsFile(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, _ := newCluster(t, 0)
 		web1.file = filepath.Join(t.TempDir(), "missing", "locks.json")
 		web1.start()
@@ -84,7 +84,7 @@ func TestG17_HostDoesNotRegisterWithoutItsFile(t *testing.T) {
 }
 
 func TestG17_HolderWhoseValueIsRemovedStillBlocks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		before := web1.mustGet()
 		web1.commit(operator, crdtstore.Op{Path: web1.path(), Delete: true})
@@ -97,7 +97,7 @@ func TestG17_HolderWhoseValueIsRemovedStillBlocks(t *testing.T) {
 }
 
 func TestG17_HolderDoesNotVouchForARestoredValue(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, _ := startCluster(t)
 		web1.mustGet()
 		time.Sleep(time.Second)
@@ -113,7 +113,7 @@ func TestG17_HolderDoesNotVouchForARestoredValue(t *testing.T) {
 }
 
 func TestG17_MarkedHostBlocks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, _ := startCluster(t)
 		mark := testLock + "/web2/maintenance"
 		web1.commit(operator, crdtstore.Op{Path: mark, Value: []byte("yes")})
@@ -125,7 +125,7 @@ func TestG17_MarkedHostBlocks(t *testing.T) {
 }
 
 func TestHostWithoutRightsWaitsAndRaisesAnAlarm(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, _ := newCluster(t, 0)
 		web1.allow("web2")
 		web1.start()
@@ -141,7 +141,7 @@ func TestHostWithoutRightsWaitsAndRaisesAnAlarm(t *testing.T) {
 }
 
 func TestHostThatLosesItsMirrorBlocksNobody(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		web1.mustGet()
 		web1.stop()
@@ -154,7 +154,7 @@ func TestHostThatLosesItsMirrorBlocksNobody(t *testing.T) {
 }
 
 func TestHostThatLeavesWritesNoValueUntilItStays(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, _ := startCluster(t)
 		stay, err := web1.locks.Leave(t.Context())
 		if err != nil {
@@ -170,7 +170,7 @@ func TestHostThatLeavesWritesNoValueUntilItStays(t *testing.T) {
 }
 
 func TestStatusNamesTheHostThatWouldBlock(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		requireNote := func(h *host, want string) {
 			t.Helper()
@@ -195,7 +195,7 @@ func TestStatusNamesTheHostThatWouldBlock(t *testing.T) {
 func TestFileOfAnEarlierReleaseIsReadAndWrittenAlike(t *testing.T) {
 	const text = `{"/locks/db":[{"dir":"/etc/db","journal":"j1","holds":true,"grant":"G1"},` +
 		`{"dir":"/var/services","trial":true,"forced":true,"skips":true,"grant":"G2"}],"/locks/unused":[]}`
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "locks.json")
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

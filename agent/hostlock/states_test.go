@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 	"syncagent/internal/restartlock"
 )
 
@@ -108,7 +108,7 @@ func TestG17_AgentHearsOfEachSkip(t *testing.T) {
 		do   func(*User)
 		want skipState
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		taken := map[[2]skipState]bool{}
 		for name, steps := range map[string][]step{
 			"used":         {{confirm, skipNew}, {earlierAnswer, skipNew}, {report, skipReported}, {run, skipReported}, {rest, skipNone}},

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 	"syncagent/internal/restartlock"
 )
 
@@ -28,7 +28,7 @@ func grantedUser(t *testing.T) *User {
 }
 
 func TestG17_UserTakesTheLockForACommandAndGivesItBack(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		web1, web2 := startCluster(t)
 		web2.mustGet()
 		u, use := NewUser(testLock, nil), restartlock.Use{Works: true}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,7 +15,6 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/kv"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -30,7 +30,7 @@ func watchAll(ctx context.Context, s *kv.Service, keepAlive string, answer http.
 
 func TestIdleWatchSendsEmptyMessagesOnRequest(t *testing.T) {
 	for header, want := range map[string]int{"": 0, "true": 3} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s, _, ctx := newService(t, record.NetworkID{})
 			ctx, cancel := context.WithTimeout(ctx, 7*kv.SignOfLife/2)
 			defer cancel()
@@ -53,7 +53,7 @@ func (f *flushTimes) Flush() { f.times = append(f.times, time.Now()) }
 
 // With a timer for each watch, waking up would be half of what idle readers cost.
 func TestIdleWatchesShareTheirWakeUps(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, _, ctx := newService(t, record.NetworkID{})
 		beat := time.Now() // a bubble begins at midnight
 		ctx, cancel := context.WithTimeout(ctx, 50*time.Second)

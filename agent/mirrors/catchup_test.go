@@ -2,9 +2,9 @@ package mirrors
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
 	"syncagent/p2p"
@@ -32,7 +32,7 @@ func TestCatchUp(t *testing.T) {
 		{"no policy for a minute", two, time.Minute, synced, time.Minute + time.Second, time.Minute + time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				members := func() []record.PublicKey {
 					if time.Since(began) < c.policyAt {

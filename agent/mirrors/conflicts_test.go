@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/conflict"
 	"syncagent/internal/record"
 )
@@ -32,7 +32,7 @@ func TestConflictReportsAreBoundedAndCountEachOnce(t *testing.T) {
 }
 
 func TestConflictDoesNotWaitForAnAuthorThatIsAway(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &conflicts{awaited: map[conflict.ID]awaitedContent{}}
 		one := conflict.Conflict{Path: "/app/large", Host: "web2", Elsewhere: true}
 		if waits, fetch := c.await(one.ID, record.PublicKey{}, false); !waits || fetch {

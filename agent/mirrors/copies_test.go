@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
@@ -27,7 +27,7 @@ const marked = "site=marked"
 // withErasures runs a test with hosts that have not started yet.
 func withErasures(t *testing.T, test func(*world), kinds ...hostKind) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := worldOf(t, 0, kinds)
 		w.network = record.NetworkID{1}
 		w.write(map[string]string{"site": "marked"})

@@ -14,7 +14,6 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
@@ -22,7 +21,7 @@ import (
 
 func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		top, c, answers := t.TempDir(), config.Default(), make(chan struct{})
 		c.DataDir = filepath.Join(top, "data")
 		for _, dir := range []string{"nfs/a", "local", "above"} {
@@ -64,7 +63,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 
 func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		top, c, m, answers := t.TempDir(), config.Default(), spec.NewMirror(), make(chan struct{})
 		m.Prefix, m.Dir, m.TriggersDir = "/p", filepath.Join(top, "local"), filepath.Join(top, "nfs")
 		m.Include = []string{"*"} // so it is a directory, whatever the store has
@@ -102,7 +101,7 @@ func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
 	t.Parallel()
 	const hang = 3 * stall.Limit
 	for dirHangs, within := range map[bool]time.Duration{true: 5 * time.Second, false: stall.Limit + 5*time.Second} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{hang},
 				Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour})
 			if err != nil {
@@ -128,7 +127,7 @@ func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
 func TestSuccessorOfAHungMirrorIsStalled(t *testing.T) {
 	t.Parallel()
 	const hang = 3 * stall.Limit
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		settings, setup := config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour}
 		old, err := New(&settings, slowSource{hang}, setup)
 		next, err2 := New(&settings, slowSource{}, setup)

@@ -5,13 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
@@ -104,7 +104,7 @@ func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 func TestAbandonedRolloutRaisesAnAlarmWhereItsFilesAre(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := worldOf(t, 1, nil)
 		write := func(ops ...crdtstore.Op) {
 			_, err := w.store.Write(t.Context(), ops)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,7 +17,6 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
@@ -52,7 +52,7 @@ func (a *restartingAgent) ReportMirror(ctx context.Context, r *connect.Request[a
 
 // After an outage of its agent, a service tries again at once, and reports only a failure that lasts.
 func TestServiceAfterAnOutageOfItsAgent(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := &restartingAgent{}
 		m, err := mirror.New(a, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Log: quiet()})
 		if err != nil {
@@ -120,7 +120,7 @@ func TestServiceFailsNoWaitDuringItsFirstPassAfterAnOutage(t *testing.T) {
 	}
 	for name, newService := range services {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				a := &returningAgent{}
 				one, err := newService(a, t.TempDir(), Setup{StateDir: t.TempDir(), Log: quiet()})
 				if err != nil {
@@ -160,7 +160,7 @@ func (a *refusingAgent) ReportMirror(context.Context, *connect.Request[apiv1.Rep
 
 // Report switches the waves off when it gives up, so it must not give up on an agent that has taken reports.
 func TestG14_ServiceKeepsItsWavesWhileReportsAreRefused(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, err := mirror.New(&restartingAgent{}, mirror.Options{Prefix: "/p", Dir: t.TempDir(), StateDir: t.TempDir(), Waves: []string{"1", "all"}, Log: quiet()})
 		if err != nil {
 			t.Fatal(err)
@@ -176,7 +176,7 @@ func TestG14_ServiceKeepsItsWavesWhileReportsAreRefused(t *testing.T) {
 
 // A write that waits for mirrors finds one at every moment, however long the mirror of a single value takes to start.
 func TestSupersededMirrorReportsUntilTheAgentKnowsTheNextOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		services, err := newServices(nil, "", quiet())
 		if err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -24,7 +25,6 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/source"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/record"
 )
@@ -104,7 +104,7 @@ func (s *refusedService) want(when, text string) {
 func TestG14_NoErrorSwitchesTheWavesOfAServiceOff(t *testing.T) {
 	for _, code := range []api.Code{api.CodeDenied, api.CodeBadRequest, api.CodeNotFound, api.CodeNoPolicy} {
 		t.Run(string(code), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newRefusedService(t)
 				s.write(crdtstore.Op{Path: "/p/a", Value: []byte("old")})
 				s.run("1", "all")
@@ -121,7 +121,7 @@ func TestG14_NoErrorSwitchesTheWavesOfAServiceOff(t *testing.T) {
 }
 
 func TestG14_OnlyWavesNeedTheRightToReport(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRefusedService(t)
 		s.agent.code.Store(new(api.CodeDenied))
 		s.write(crdtstore.Op{Path: "/p/a", Value: []byte("first")})
@@ -138,7 +138,7 @@ func TestG14_OnlyWavesNeedTheRightToReport(t *testing.T) {
 func TestG14_WavesWithoutTheRightStillRemoveExpiredValues(t *testing.T) {
 	for _, name := range []string{"service", "single run"} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newRefusedService(t)
 				s.write(crdtstore.Op{Path: "/p/a", Value: []byte("old")})
 				s.write(crdtstore.Op{Path: "/p/token", Value: []byte("secret"), Expires: time.Now().Add(time.Hour)})
@@ -172,7 +172,7 @@ func TestG14_WavesWithoutTheRightStillRemoveExpiredValues(t *testing.T) {
 
 func TestServiceSignsOffOnlyIfItIsToldTo(t *testing.T) {
 	for _, signOff := range []bool{false, true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newRefusedService(t)
 			s.signOff = signOff
 			s.run()
@@ -185,7 +185,7 @@ func TestServiceSignsOffOnlyIfItIsToldTo(t *testing.T) {
 
 // A service of 0.9.0 sends such a report after any error. It would drop its waves or stand still after a refusal.
 func TestG14_ReportWithoutARevisionIsToldToWait(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"), quiet())
 		if err != nil {
 			t.Fatal(err)

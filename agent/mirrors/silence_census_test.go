@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/agent/alarm"
@@ -11,7 +12,6 @@ import (
 	"syncagent/agent/renewal"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -63,7 +63,7 @@ func TestCountCoversMembersThatAreNotConnected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newFarBalancer(t)
 				b.connect(c.connected...)
 				b.hubNames(1, 2, 3, 4, 5)
@@ -83,7 +83,7 @@ func TestCountCoversMembersThatAreNotConnected(t *testing.T) {
 
 func TestBalancerThatWasOffWaitsForTheMembersThatRan(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newFarBalancer(t)
 		b.connect(0)
 		b.hubNames(1, 2, 3, 4, 5)
@@ -108,7 +108,7 @@ func TestBalancerThatWasOffWaitsForTheMembersThatRan(t *testing.T) {
 
 func TestCensusIsTakenOnlyWhereItIsNeeded(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newFarBalancer(t)
 		b.silence.count(t.Context(), func() bool { return false })
 		b.network.small = true

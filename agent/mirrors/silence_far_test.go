@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 )
@@ -48,7 +48,7 @@ func TestExpiredValueGoesWhenUnconnectedMembersAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBalancer(t)
 				network := &fewLinks{fakeHearing: b.net, small: c.small, cutOff: c.cutOff}
 				b.silence.network = network

@@ -5,13 +5,13 @@ import (
 	"maps"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/renewal"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 )
@@ -181,7 +181,7 @@ func TestExpiredValueStaysUntilHalfOfTheMembersAreHeard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBalancer(t)
 				seen := c.after(b)
 				b.wait(backendTTL)

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -20,7 +20,7 @@ func TestG14_SimulatedChurn(t *testing.T) {
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) { churn(t, seed) })
+			synctest.Test(t, func(t *testing.T) { churn(t, seed) })
 		})
 	}
 }

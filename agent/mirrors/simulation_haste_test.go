@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -25,7 +25,7 @@ func TestG14_SimulatedHaste(t *testing.T) {
 	for seed := *simSeed; seed < *simSeed+*simSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) { newHaste(t, seed).run() })
+			synctest.Test(t, func(t *testing.T) { newHaste(t, seed).run() })
 		})
 	}
 }

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
@@ -28,7 +28,7 @@ var largeNetworks = map[string]largeNetwork{"the first ones run": {every: 1}, "f
 
 // run runs a test with hosts that have their first files, and are sorted by their turn.
 func (n largeNetwork) run(t *testing.T, kind hostKind, test func(*world)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := worldOf(t, 0, slices.Repeat([]hostKind{kind}, 70))
 		w.sortByTurn()
 		all := w.hosts

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/testkit"
@@ -231,7 +231,7 @@ func TestG14_EventsThatBringNothingNewChangeNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run := func(v variant) (trace []map[string]hostOutcome) {
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w, dice := worldOf(t, 0, kinds), rand.New(rand.NewPCG(*simSeed, 2))
 					w.addBackends(0, v)
 					for _, h := range w.hosts {

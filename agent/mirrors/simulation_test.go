@@ -20,7 +20,6 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
 	"syncagent/p2p"
@@ -111,7 +110,7 @@ func (w *world) must(err error) {
 
 // simulate runs the events of a seed, and returns the outcomes after each.
 func simulate(t *testing.T, seed uint64, v variant) (trace []map[string]hostOutcome) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, disturb := newWorld(t, seed, v), rand.New(rand.NewPCG(seed, 2))
 		events := []func() string{
 			w.goodChange, w.badSite, w.badSite, w.badPair, w.halfRepair, w.toggleExtra, w.expiry, w.theft, w.rollOut, w.loseFile, w.join, w.reboot, w.build,

@@ -11,7 +11,6 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/internal/stall"
 	"syncagent/sync/mirror"
@@ -47,7 +46,7 @@ func (slowSource) Watch(ctx context.Context, _, _ string, _ func(mirror.Change) 
 func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 	t.Parallel()
 	for perByte, want := range map[time.Duration]bool{0: false, stall.Limit - 5*time.Second: false, stall.Limit + 5*time.Second: true} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: filepath.Join(t.TempDir(), "d")}, slowSource{perByte},
 				Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour})
 			if err != nil {

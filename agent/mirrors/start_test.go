@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -17,7 +18,6 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 )
 
@@ -34,7 +34,7 @@ func (a onlyServices) ReportMirror(ctx context.Context, r *connect.Request[apiv1
 func TestServiceThatHangsAtItsStart(t *testing.T) {
 	t.Parallel()
 	for name, dir := range map[string]string{"the mount answers": "/nfs/a", "it is a single file": "/nfs", "it is stopped": ""} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			agent, _ := newServices(&waves{}, "", slog.New(slog.DiscardHandler))
 			c := &client.Client{Mirrors: onlyServices{services: agent}}
 			mirrorOf := func(dir string) (*Mirror, error) {

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
 )
@@ -235,7 +235,7 @@ func TestChangesWithoutAPut(t *testing.T) {
 	for _, c := range unaskedCases() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w, log := worldWithApplications(t)
 				if c.before != nil {
 					inOrder(c.before)(w)

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -72,7 +72,7 @@ func TestG14_MirrorOfAPartDoesNotVouchForAStoppedChange(t *testing.T) {
 		"the part has the change": {prefix: site, holds: true, askerKnows: true, witnessKnows: true, known: true},
 		"the whole has passed it": {prefix: "/app", askerKnows: true, witnessKnows: true, known: true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := worldOf(t, 1, nil)
 			w.badSite()
 			o := Options{Store: staging.Store{Store: w.store}, Log: quiet()}

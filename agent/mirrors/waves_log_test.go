@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/agent/staging"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/p2p"
@@ -18,7 +18,7 @@ import (
 
 func TestGateLogsEachReasonOfAWaitOnce(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		dir := t.TempDir()
 		o := Options{

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -12,7 +13,6 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -55,7 +55,7 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 		"no signature":         func(h *handedOn) { h.forge = func(p *apiv1.WavePass) { p.Signatures = nil } },
 		"a short key":          func(h *handedOn) { h.forge = func(p *apiv1.WavePass) { p.Host = p.Host[1:] } },
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, dir := worldOf(t, 0, nil), t.TempDir()
 		store := staging.New(w.store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(dir))
 		g := newWaves(Options{Store: store, Log: quiet()}, filepath.Join(dir, "waves.json")).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCheck})
@@ -92,7 +92,7 @@ func TestG10_PassIsKeptWithoutItsPadding(t *testing.T) {
 	ask := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
 		return proto.Marshal(&apiv1.HostReport{Wave: &apiv1.WaveAnswer{News: &apiv1.WaveNews{Passes: []*apiv1.WavePass{padded}}}})
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		store := staging.New(worldOf(t, 0, nil).store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(t.TempDir()))
 		n := &waveNetwork{Store: store, Ask: ask}
 		report, err := n.send(t.Context(), record.PublicKey{2}, &apiv1.WaveQuestion{})

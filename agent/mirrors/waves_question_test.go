@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -56,7 +56,7 @@ func TestG14_EveryQuestionAboutALargeChangeCounts(t *testing.T) {
 
 func TestEqualPutIsRecognised(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := worldOf(t, 1, nil)
 		var had record.Version
 		for _, c := range []struct {

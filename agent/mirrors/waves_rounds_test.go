@@ -6,12 +6,12 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
@@ -35,7 +35,7 @@ func TestFirstFillAsksFewHostsThroughRelays(t *testing.T) {
 
 func TestFirstFillAsksNoMoreHostsThanNeededWhileTheyAreSlow(t *testing.T) {
 	for answering, want := range map[int64]int64{1: fillWitnesses, 0: 100} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := worldOf(t, 1, nil)
 			var asked atomic.Int64
 			o := Options{Store: staging.Store{Store: w.store}, Log: quiet()}

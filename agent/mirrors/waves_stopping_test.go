@@ -2,9 +2,9 @@ package mirrors
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -21,7 +21,7 @@ func TestG14_OnlyAHostThatStoppedBeforeAChangeIsPassedOver(t *testing.T) {
 		"long ago":                   {time.Second, time.Second, time.Hour, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var s stopping
 				host, now := record.PublicKey{1}, time.Now()
 				s.note(host, true, now)

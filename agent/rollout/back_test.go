@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,7 +13,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
-	"syncagent/internal/bubble"
 )
 
 // refusingKV answers for hosts that report a refusal, each until a time.
@@ -35,7 +35,7 @@ func (kv refusingKV) Rollout(context.Context, *connect.Request[apiv1.RolloutRequ
 
 func TestWayBackNamesOnlyHostsWhoseFaultLasts(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		kv := refusingKV{until: map[string]time.Time{"canary": time.Now().Add(time.Second), "stuck": time.Now().Add(time.Hour)}}
 		var warnings []string
 		d := &Steps{Client: &client.Client{KV: kv}, Warn: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }}

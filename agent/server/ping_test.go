@@ -6,11 +6,10 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/http2"
-
-	"syncagent/internal/bubble"
 )
 
 // pipeListener accepts the connections that it holds.
@@ -32,7 +31,7 @@ func (l pipeListener) Accept() (net.Conn, error) {
 
 // A proxy closes a connection from which it reads nothing for a while.
 func TestIdleConnectionIsPinged(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		proxy, agent := net.Pipe()
 		defer proxy.Close()
 		l := make(pipeListener, 1)

@@ -13,7 +13,6 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/fake"
-	"syncagent/internal/bubble"
 )
 
 // rawStream is an open answer of /v1/watch, read line by line.
@@ -171,7 +170,7 @@ func TestRawWatchRefuses(t *testing.T) {
 
 // TestQuietWatchShowsThatItLives holds that both forms of a watch send something before a proxy gives them up.
 func TestQuietWatchShowsThatItLives(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, events := range []bool{false, true} {
 			w := httptest.NewRecorder()
 			l := &eventLine{w: w, events: events}
@@ -188,7 +187,7 @@ func TestQuietWatchShowsThatItLives(t *testing.T) {
 }
 
 func TestShortWatchHasNoBlanks(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(signOfLife / 2) // so that a shared wake-up falls into the watch
 		w := httptest.NewRecorder()
 		l := &eventLine{w: w}

@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 )
 
 func TestRequestEndsWhileItsReloadHangs(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		answers := make(chan struct{})
 		defer close(answers)
 		s := service{Options: Options{Reload: func() (*apiv1.ReloadResponse, error) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -17,7 +18,6 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -252,7 +252,7 @@ func (w *slowWriter) Write(b []byte) (int, error) {
 
 // A phone may take several minutes for one answer, such as a history with values. A caller that takes next to nothing may not.
 func TestLargeAnswersReachSlowCallers(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		answer := make([]byte, 1<<20)
 		if n, err := (answerWriter{&slowWriter{rate: 2 * minRate}}).Write(answer); n != len(answer) || err != nil {
 			t.Errorf("%d of %d bytes: %v", n, len(answer), err)

@@ -14,7 +14,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/server/access"
-	"syncagent/internal/bubble"
 )
 
 func TestUploadWithASize(t *testing.T) {
@@ -43,7 +42,7 @@ func TestUploadThatIsResetAfterItsEnd(t *testing.T) {
 	for _, reset := range []bool{true, false} {
 		s := startServer(t)
 		handler := s.fullHandler()
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(access.WithCaller(t.Context(), access.AsAgent("node")))
 			defer cancel()
 			if reset {

@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dgraph-io/ristretto/v2/z"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -56,7 +56,7 @@ func TestMergersRunOnlyWhileThereIsWork(t *testing.T) {
 
 // TestSlowMergeFailsPrepareCloseAlone holds that the DB keeps working after that, and after CancelClose.
 func TestSlowMergeFailsPrepareCloseAlone(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		db, err := openBadger(t.TempDir(), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)

@@ -6,13 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"syncagent/internal/atomicfile"
-	"syncagent/internal/bubble"
 )
 
 func TestMeterCountsBlocksBehindALink(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 		file := filepath.Join(dir, "sub", "file")
 		data := make([]byte, 1<<20)

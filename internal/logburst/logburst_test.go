@@ -5,13 +5,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestBurstHasFewLinesAndAllNames(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		l := New(slog.New(slog.NewTextHandler(&out, nil)))
 		const hosts = maxNames + 50

@@ -5,13 +5,12 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestLineIsWrittenWhenWriteReturns(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		w := New(&out)
 		fmt.Fprintln(w, "one")
@@ -23,7 +22,7 @@ func TestLineIsWrittenWhenWriteReturns(t *testing.T) {
 }
 
 func TestHangingReaderCostsOneWaitAndLossIsReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		reader, pipe := io.Pipe()
 		w, start := New(pipe), time.Now()
 		const lines, size = 3000, 1024

@@ -2,13 +2,12 @@ package pause
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestLoopsShareTheirBeats(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		first := <-Beat(5 * time.Second)
 		time.Sleep(300 * time.Millisecond)
 		ForBeat(t.Context(), time.Second)

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestTimer(t *testing.T) {
@@ -33,7 +31,7 @@ func TestTimer(t *testing.T) {
 		"just resumed":         {func(w *Timer) { defer w.Pause()(); time.Sleep(time.Hour) }, false},
 		"after a wait":         {func(w *Timer) { w.Pause()(); time.Sleep(Limit) }, true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var w Timer
 			w.Begin()
 			c.do(&w)
@@ -49,7 +47,7 @@ func TestTimer(t *testing.T) {
 }
 
 func TestProbeHoldsOneCallThatHangs(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var p Probe[int]
 		mount := make(chan int)
 		if _, ok := p.Call(func() int { return <-mount }); ok {
@@ -67,7 +65,7 @@ func TestProbeHoldsOneCallThatHangs(t *testing.T) {
 }
 
 func TestReadTellsSlowFromHung(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		name := t.TempDir()
 		for i, c := range []struct {
 			takes, waited time.Duration

@@ -3,11 +3,10 @@ package limits
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"syncagent/internal/bubble"
 )
 
 // newTest returns limits of 64 KiB a second, and how often each was met.
@@ -39,7 +38,7 @@ func TestMembersAreForgottenOnlyWhenUnused(t *testing.T) {
 }
 
 func TestLimitsOverTime(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, met := newTest()
 		a := m.Of("a")
 		for range Bytes {
@@ -95,7 +94,7 @@ func TestLimitsOverTime(t *testing.T) {
 }
 
 func TestBan(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, _ := newTest()
 		a := m.Of("a")
 		for range 3 { // old violations do not count

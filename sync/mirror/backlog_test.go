@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 	"syncagent/sync/trigger"
 )
@@ -109,7 +109,7 @@ func runSlow(t *testing.T, takes time.Duration) *deployBench {
 
 func TestEditThatStaysEndsNoOvertime(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := runSlow(t, 40*time.Second)
 		must(t, os.Remove(b.path("1.js")))
 		b.after(5*time.Minute, "held key=x page=1")
@@ -123,7 +123,7 @@ func TestEditThatStaysEndsNoOvertime(t *testing.T) {
 
 func TestDelayedChangeWaitsForNoOvertime(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := runSlow(t, time.Hour)
 		b.src.writeFor(Revoked, del("/p/key"))
 		b.after(20*time.Minute, "incomplete 1.js=x page=1")
@@ -138,7 +138,7 @@ func TestDelayedChangeWaitsForNoOvertime(t *testing.T) {
 
 func TestFinalRefusalPromisesNoRetry(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := runSlow(t, 100*time.Second)
 		b.src.write(put("/p/page", "2"), del("/p/1.js"))
 		b.after(time.Hour, "incomplete 1.js=x key=x page=1")

@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/sandbox"
@@ -34,7 +33,7 @@ type viewBench struct {
 // withoutViews runs a test on such a host, whose mirror has put "good" into the file a.
 func withoutViews(t *testing.T, set func(*Options), test func(*viewBench)) {
 	t.Helper()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must lie in the past
 		b := &viewBench{bench: newBench(t), stop: func() {}}
 		b.opt.NoWatch, b.opt.Check = true, []string{"check"}

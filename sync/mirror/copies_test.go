@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/displaced"
@@ -48,7 +48,7 @@ func (b *bench) filesWith(mark string) (files []string) {
 
 func TestG16_MirrorNamesAVersionUntilItsLastCopyIsGone(t *testing.T) {
 	eachGuard(t, func(t *testing.T, g *guardedBench) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g.t, g.opt.NoWatch, g.opt.Recheck = t, true, time.Hour
 			time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must not lie in the future
 			old := g.src.write(put("/p/site", "mark"))

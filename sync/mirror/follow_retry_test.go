@@ -4,9 +4,8 @@ import (
 	"os"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestOtherPassesDoNotPostponeARetry(t *testing.T) {
@@ -19,7 +18,7 @@ func TestOtherPassesDoNotPostponeARetry(t *testing.T) {
 		"other changes": {(*retries).startOver, 400, 700},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var r retries
 				count, last := 0, time.Now()
 				for end := last.Add(10 * time.Minute); time.Now().Before(end); {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -66,7 +65,7 @@ func onEachKindOfMirror(t *testing.T, test func(*deployBench)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := &deployBench{bench: newBench(t), stop: func() {}}
 				b.source = &receivingSource{fakeSource: b.src}
 				b.opt.NoWatch = true
@@ -303,7 +302,7 @@ func TestLastFilesWaitForTheLargeFileThatReplacesThem(t *testing.T) {
 
 func TestDirectoryEmptiedWithoutRoomDeletesNothing(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &deployBench{bench: pushBench(t, ModeBoth), stop: func() {}}
 		b.source = &receivingSource{fakeSource: b.src}
 		b.opt.NoWatch = true
@@ -327,7 +326,7 @@ func TestDirectoryEmptiedWithoutRoomDeletesNothing(t *testing.T) {
 
 func TestDirectoryEmptiedWithoutRoomKeepsTheOnlyUnchangedValue(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &deployBench{bench: pushBench(t, ModeBoth), stop: func() {}}
 		b.source = &receivingSource{fakeSource: b.src}
 		b.opt.NoWatch = true

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/trigger"
@@ -16,7 +15,7 @@ import (
 // behindClosedGate runs a test on a mirror with waves, whose token expires in a minute. Its command refuses the token "bad".
 func behindClosedGate(t *testing.T, test func(*deployBench)) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &deployBench{bench: newBench(t)}
 		b.source = &receivingSource{fakeSource: b.src}
 		b.opt.NoWatch = true

@@ -8,15 +8,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 var errAway = errors.New("no agent")
 
 // inOutageBench runs a test in virtual time. The mirror has the file site, and a private token for 20 seconds.
 func inOutageBench(t *testing.T, guard []string, set func(*Options), test func(*testing.T, *guardedBench)) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newGuardedBench(t, guard...)
 		g.opt.NoWatch = true
 		set(&g.opt)

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/sync/trigger"
 )
 
@@ -120,7 +120,7 @@ func TestHolderOfALockFailsOnlyAfterTheTimeToComeUp(t *testing.T) {
 
 // The trial of the next change pauses the probe for the files in place.
 func TestPauseDoesNotTurnAnEarlyFailureOfAProbeIntoALastingOne(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.opt.Hold = 3 * time.Second
 		l := s.mirror().newLookout()

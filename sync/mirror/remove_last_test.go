@@ -4,9 +4,8 @@ import (
 	"maps"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 const bothHeld = "held 1.js=x page=1"
@@ -125,7 +124,7 @@ func TestRevocationThatUncoversAnOldDeleteIsHeld(t *testing.T) {
 func TestLastFilesOfAPublisherGoAfterALongBuild(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []Mode{ModePush, ModeBoth} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC))) // files have real times, which must lie in the past
 			b := &deployBench{bench: pushBench(t, mode), stop: func() {}}
 			b.source = &receivingSource{fakeSource: b.src}

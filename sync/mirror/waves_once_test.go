@@ -6,9 +6,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -93,7 +93,7 @@ func TestG14_OnceTakesWhatOthersHavePassed(t *testing.T) {
 // Until the others have heard of a write, they seem to run it.
 func TestG14_OnceLeavesOutAValueThatWasJustWritten(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newOnceBench(t)
 		b.src.clock = true
 		b.src.write(put("/p/site", "1"))

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -269,7 +269,7 @@ func TestBackendsComeAfterAReplacedValueHasLeftTheHistory(t *testing.T) {
 // An agent forgets the expiry of a value that was never renewed when its history drops that value.
 func TestReplacedValueExpiresAfterItHasLeftTheHistory(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRestarted(t, false)
 		r.edit(`{{ keyOrDefault "token" "0" | parseInt }}`)
 		r.store.leaseWith("/token", "1") // for an hour

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -103,7 +103,7 @@ var refusesBad = []string{"/bin/sh", "-c", `! grep -q bad "$SYNCAGENT_STAGED/out
 
 func TestG16_ValueWithATTLLeavesAllFilesOfATemplate(t *testing.T) {
 	from := source(t, listsApp)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRenderer(t, from)
 		r.store.set(Value{Path: "/app/a", Text: mark, ExpiresAt: time.Now().Add(time.Hour)})
 		r.store.set(Value{Path: "/app/b", Text: "stays", ExpiresAt: time.Now().Add(time.Hour)})
@@ -125,7 +125,7 @@ func TestG16_LastGoodValueLeavesAllFilesOfATemplate(t *testing.T) {
 			r.restart()
 		},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRenderer(t, from)
 			r.check = refusesBad
 			r.store.write("/app/a", mark)
@@ -145,7 +145,7 @@ func TestG16_LastGoodValueLeavesAllFilesOfATemplate(t *testing.T) {
 
 func TestG16_SlowTemplateDropsItsLastGoodValueAsSoonAsAQuickOne(t *testing.T) {
 	from := source(t, listsApp)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRenderer(t, from)
 		r.check, r.store.lag = refusesBad, 2*pollEvery
 		r.store.write("/app/a", mark)
@@ -163,7 +163,7 @@ func TestG16_SlowTemplateDropsItsLastGoodValueAsSoonAsAQuickOne(t *testing.T) {
 func TestG16_TemplateNamesFilesThatItCannotUpdate(t *testing.T) {
 	from := source(t, listsApp)
 	for _, suffix := range []string{"-good", "-ttl", "-text"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, old := newRenderer(t, from), record.Version{HLC: 1}
 			r.store.away.Store(true)
 			text := `[{"path":"/app/a","version":"` + old.String() + `","text":"` + base64.StdEncoding.EncodeToString([]byte(mark)) + `"}]`
@@ -188,7 +188,7 @@ func TestG16_TemplateNamesFilesThatItCannotUpdate(t *testing.T) {
 // Without a check or waves, the journal does not say what a text is made of.
 func TestG16_TemplateThatCannotBeRenderedNamesItsFile(t *testing.T) {
 	from := source(t, `{{ key "app/a" }}`)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRenderer(t, from)
 		r.store.write("/app/a", mark)
 		old := r.version()
@@ -232,7 +232,7 @@ func (r *renderer) wantEditions(when string, want ...string) {
 func TestG16_EditionsGoOnceTheNewestIsLiveAndGood(t *testing.T) {
 	for name, check := range map[string][]string{"with a check": refusesBad, "without": nil} {
 		from := source(t, mark)
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRenderer(t, from)
 			r.check = check
 			r.restart()
@@ -246,7 +246,7 @@ func TestG16_EditionsGoOnceTheNewestIsLiveAndGood(t *testing.T) {
 
 func TestG16_RefusedEditionGoesOnceItIsReplaced(t *testing.T) {
 	from := source(t, "good")
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRenderer(t, from)
 		r.check = refusesBad
 		r.restart()
@@ -262,7 +262,7 @@ func TestG16_RefusedEditionGoesOnceItIsReplaced(t *testing.T) {
 
 func TestStoppedEditRendersWithItsLastGoodEdition(t *testing.T) {
 	from := source(t, "{{/* first */}}"+listsApp)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRenderer(t, from)
 		r.check, r.history = refusesBad, true
 		want := ""

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
 	"syncagent/sync/mirror"
@@ -136,7 +136,7 @@ func (s slowStore) List(prefix string, texts bool, fn func(Value) error) error {
 func TestSearchThatRanOutOfTimeContinuesSoon(t *testing.T) {
 	r := newRestarted(t, false)
 	r.edit(`{{ range ls "web" }}{{ parseInt .Value }}{{ end }}`)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r.t, r.store = t, historyStore{newFakeStore()}
 		r.want("", "")
 		for n := range 12 {

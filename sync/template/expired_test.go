@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -95,7 +94,7 @@ func cutOff(t *testing.T, o Options) (*watched, *deafAgent) {
 
 func TestRenewedValueStaysInAListUntilTheHostHearsOthers(t *testing.T) {
 	file := source(t, backends)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, agent := cutOff(t, Options{From: file})
 		w.expect(t, "[1: a=A]", 1)
 		if kept := w.Kept(); len(kept) > 0 {
@@ -118,7 +117,7 @@ func TestRenewedValueStaysInAListUntilTheHostHearsOthers(t *testing.T) {
 
 func TestConfirmationReleasesKeptValues(t *testing.T) {
 	file := source(t, backends)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, _ := cutOff(t, Options{From: file})
 		if n := w.Release(); n != 1 {
 			t.Errorf("it releases %d values", n)
@@ -133,7 +132,7 @@ func TestConfirmationReleasesKeptValues(t *testing.T) {
 func TestKeptValueThatReturnsCountsAsRenewed(t *testing.T) {
 	file := source(t, backends)
 	for text, want := range map[string]string{"A": "[1: a=A]", "changed": "[1:]"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w, _ := cutOff(t, Options{From: file})
 			w.store.lease("/web/a", text, 0)
 			synctest.Wait()
@@ -250,7 +249,7 @@ func TestRenewedValuesOutsideOfSafeListsAreNamed(t *testing.T) {
 		"beside one":  {text: plain + `{{ len (safeTree "db") }}`},
 	} {
 		file := source(t, c.text)
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := watch(t, Options{From: file, Keep: &deafAgent{}}, "/db/1", "x")
 			store := &absentStore{fakeStore: w.store}
 			expect := func(when string, named bool) {

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -89,7 +88,7 @@ func TestExpiryWithoutTheStore(t *testing.T) {
 	} {
 		from := source(t, c.template)
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				dir, state, store := t.TempDir(), t.TempDir(), &absentStore{fakeStore: newFakeStore()}
 				store.set(Value{Path: "/token", Text: "secret-one", Mode: 0o600, ExpiresAt: time.Now().Add(10 * time.Second)})
 				store.set(Value{Path: "/password", Text: "secret-two", Mode: 0o600})
@@ -154,7 +153,7 @@ func TestListedValueThatIsReplacedInTimeOutlastsTheStore(t *testing.T) {
 	} {
 		from := source(t, c.template)
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				dir, state := t.TempDir(), t.TempDir()
 				store := beatingStore{&absentStore{fakeStore: newFakeStore()}, c.extends}
 				store.beat(ttl, c.mode)

@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -187,7 +186,7 @@ func source(t *testing.T, text string) string {
 
 func TestSourceFollowsWhatItUses(t *testing.T) {
 	file := source(t, `{{ key "a" }}{{ range ls "list" }} {{ .Key }}{{ end }}{{ if keyExists "more" }}{{ key "b" }}{{ end }}`)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: file}, "/a", "1", "/b", "x")
 		w.expect(t, "1", 0)
 		w.store.write("/a", "2", "/list/x", "X", "/list/y", "Y")
@@ -219,7 +218,7 @@ func TestSourceFollowsWhatItUses(t *testing.T) {
 
 // The watch reports only the first part of an import if the rendering after it has the last part already.
 func TestTextWithTheEndOfAnImportIsComplete(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: source(t, `{{ range ls "p" }}{{ .Value }}{{ end }}`)}, "/p/a", "1", "/p/z", "9")
 		w.store.mu.Lock()
 		w.store.now["/p/z"] = Value{Path: "/p/z", Text: "3", Version: record.Version{HLC: record.HLC(1).For(true)}}
@@ -239,7 +238,7 @@ func TestTextWithTheEndOfAnImportIsComplete(t *testing.T) {
 
 func TestSourceFollowsItsTemplate(t *testing.T) {
 	file := source(t, `1 {{ key "a" }}`)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: file}, "/a", "1")
 		if err := os.WriteFile(file, []byte(`two {{ key "a" }}`), 0o600); err != nil {
 			t.Fatal(err)
@@ -252,7 +251,7 @@ func TestSourceFollowsItsTemplate(t *testing.T) {
 		time.Sleep(2 * pollEvery)
 		w.expect(t, "no such file", 2)
 	})
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: "/t", Stored: true}, "/a", "1")
 		w.expect(t, "no value at /t", 0)
 		w.store.write("/t", `{{ key "a" }}`)
@@ -266,7 +265,7 @@ func TestSourceFollowsItsTemplate(t *testing.T) {
 func TestSourceSaysHowFarItIs(t *testing.T) {
 	for _, text := range []string{`{{ key "a" }}`, "uses nothing"} {
 		file := source(t, text)
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := watch(t, Options{From: file})
 			synctest.Wait()
 			if !w.reached.Load() {
@@ -280,7 +279,7 @@ func TestSourceSaysHowFarItIs(t *testing.T) {
 func TestSourceHoldsWhatNobodyDeleted(t *testing.T) {
 	file := source(t, `{{ range ls "list" }} {{ .Key }}{{ end }}`)
 	for absence, why := range map[mirror.Absence]string{mirror.Withdrawn: "no longer lets this host read it", mirror.Late: "until that has caught up"} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := watch(t, Options{From: file}, "/list/x", "X", "/list/y", "Y")
 			if w.Accept() {
 				t.Error("accepted though nothing is held")
@@ -304,7 +303,7 @@ func TestSourceHoldsWhatNobodyDeleted(t *testing.T) {
 // Another message at each retry would look like news in the log and in the alarm.
 func TestHeldSourceAlwaysNamesTheSameValue(t *testing.T) {
 	file := source(t, `{{ range ls "list" }} {{ .Key }}{{ end }}`)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := watch(t, Options{From: file})
 		versions := map[string]record.Version{}
 		for _, path := range []string{"/list/z", "/list/x", "/list/y"} {

@@ -4,9 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/sync/mirror"
 )
 
@@ -16,7 +16,7 @@ func TestHalfWrittenTemplateIsNotRendered(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(filepath.Dir(file), "part"), []byte("old"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := watch(t, Options{From: file, Template: Template{Functions: Confd}}, "/a", "1")
 			f, err := os.Create(filepath.Join(filepath.Dir(file), written))
 			if err != nil {

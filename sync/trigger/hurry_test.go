@@ -2,9 +2,8 @@ package trigger
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestOnlyTheDefaultDebounceSkipsACompleteWrite(t *testing.T) {
@@ -21,7 +20,7 @@ func TestOnlyTheDefaultDebounceSkipsACompleteWrite(t *testing.T) {
 		"set in a trigger": {own: time.Second, after: "w1", want: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := New(Options{Specs: []Spec{{Name: "a", Path: "/p", Command: "true", DebounceMin: c.own}}, DebounceMin: c.mirror})
 				one := r.triggers[0]
 				delay := func() time.Duration {

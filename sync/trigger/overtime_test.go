@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/pause"
 )
 
@@ -37,7 +37,7 @@ func TestTimeDoublesUntilARunSucceeds(t *testing.T) {
 		{3 * time.Minute, forever, "[3m0s 6m0s 10m0s 10m0s]"},
 		{time.Hour, forever, "[1h0m0s 1h0m0s 1h0m0s 1h0m0s]"},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := New(Options{})
 			var took []time.Duration
 			for range 4 {
@@ -57,7 +57,7 @@ func TestTimeDoublesUntilARunSucceeds(t *testing.T) {
 func TestChangeEndsTheOvertimeOfATrigger(t *testing.T) {
 	t.Parallel()
 	for changeAt, want := range map[int]int{5: 30, 45: 45, 100: 60} { // in seconds of the second run
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := New(Options{Specs: []Spec{{Name: "t", Path: "/p", Args: restart.Args, Timeout: restart.Timeout}}})
 			r.triggers[0].run = func(ctx context.Context, limit time.Duration, _ []byte, _ []string) Result {
 				return needs(forever)(ctx, Command{Timeout: limit}, nil, nil)
@@ -83,7 +83,7 @@ func TestOnlyChangesOfAnotherMirrorEndTheOvertime(t *testing.T) {
 		"a change":                 {newChange: true, want: restart.Timeout},
 		"an expiry behind a retry": {backlog: true, want: restart.Timeout},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			round := NewRound()
 			slow, other := New(Options{Round: round}), New(Options{Round: round})
 			slow.Try(t.Context(), restart, needs(forever), changes("/p/a"))

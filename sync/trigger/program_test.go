@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 )
 
@@ -17,7 +17,7 @@ func TestProgramThatHangsIsNotStarted(t *testing.T) {
 	if err := os.WriteFile(program, []byte("#!/bin/sh\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		mount := make(chan bool)
 		defer close(mount)
 		_, _ = stall.Read(program, func() (bool, error) { return <-mount, nil }) // an earlier run still waits for the file

@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 // inRound starts runners that share a round. OUT in commands is a file, which is returned.
@@ -55,7 +54,7 @@ func until(t *testing.T, what string, ok func() bool) {
 // The command of the first mirror waits until the second one has the same state of the store, and then runs once for both.
 func TestCommandRunsOnceWhenAllMirrorsAreComplete(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		reload := Spec{Command: "cat >> OUT; echo ran >> OUT"}
 		r, out := inRound(t, reload, reload)
 		for _, one := range r {
@@ -111,7 +110,7 @@ func TestBytesOfAProgramAreNotSearched(t *testing.T) {
 // A mirror that hangs holds up the first command only, and one that has failed holds up none.
 func TestNobodyWaitsLongForAMirror(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		round := NewRound()
 		hangs := New(Options{Round: round})
 		hangs.Changing(t.Context())
@@ -142,7 +141,7 @@ func TestNobodyWaitsLongForAMirror(t *testing.T) {
 // Files wait for a command that has just started, but not long.
 func TestFilesStayWhileACommandBegins(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		round := NewRound()
 		r := New(Options{Round: round, Specs: []Spec{{Name: "t", Path: "/", Command: "true"}}})
 		_, end := round.start(t.Context(), r.triggers[0], 0)

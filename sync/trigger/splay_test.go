@@ -4,15 +4,14 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 // A splay delays a run by a part of it, anew for each change and after a restart. What comes meanwhile is seen by the same run.
 func TestSplayDelaysEachRunByAnotherPart(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := New(Options{Specs: []Spec{{Name: "a", Path: "/p", Command: "true"}}, DebounceMin: time.Second, Splay: time.Hour})
 		one := r.triggers[0]
 		seen := map[time.Duration]bool{}

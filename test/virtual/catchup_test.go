@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 )
 
 // TestCatchUpOfWritesLargerThanAFrame has a new member fetch writes whose entries travel in more than one frame each: all
 // of them come by the first sync, and its peer is not blamed, which would be an alarm.
 func TestCatchUpOfWritesLargerThanAFrame(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, 0, 1)
 		defer f.close()
 		f.agents[0].start()

@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 )
 
 // TestWritesNeedNoSync: while writes go on, some are always on their way, so two members that compare what they have find a
 // difference. That does not make them sync, which costs bytes for each chain of the network.
 func TestWritesNeedNoSync(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const puts = 200
 		f := newFleet(t, 12, 20*time.Millisecond, 1)
 		defer f.close()

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
@@ -61,7 +61,7 @@ func TestDivergenceIsAnAlarmInTime(t *testing.T) {
 			t.Run(fmt.Sprintf("%d_agents,_other_%s", n, kind), func(t *testing.T) {
 				var raised, ended []time.Duration
 				for range 3 {
-					bubble.Test(t, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
 						r, e := diverge(t, n, set)
 						raised, ended = append(raised, r), append(ended, e)
 					})

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/test/member"
 )
@@ -30,7 +30,7 @@ func TestLargeFleet(t *testing.T) {
 	if *fleetSize == 0 {
 		t.Skip("it takes minutes: -agents=100 runs it")
 	}
-	bubble.Test(t, func(t *testing.T) { measureFleet(t, *fleetSize) })
+	synctest.Test(t, func(t *testing.T) { measureFleet(t, *fleetSize) })
 }
 
 func measureFleet(t *testing.T, n int) {

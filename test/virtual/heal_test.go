@@ -9,10 +9,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
@@ -53,7 +53,7 @@ func runSchedules(t *testing.T, layout shape) {
 		s := first + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) {
 			t.Parallel() // one alone keeps little more than one core busy
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				h, w := runSchedule(t, layout, s)
 				mu.Lock()
 				defer mu.Unlock()

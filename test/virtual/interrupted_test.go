@@ -3,10 +3,10 @@ package virtual
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
@@ -62,7 +62,7 @@ func TestG11_InterruptedSyncCompletes(t *testing.T) {
 				testkit.Slow(t)
 			}
 			seed := testkit.Seed(t)
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 2, 50*time.Millisecond, seed)
 				defer f.close()
 				hub, shop, plain := shopBehind(f, c.line, c.values, c.size)
@@ -92,7 +92,7 @@ func TestG11_InterruptedSyncCompletes(t *testing.T) {
 }
 
 func TestFutileSyncsAreCountedAcrossConnections(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, 50*time.Millisecond, 1)
 		defer f.close()
 		hub, shop, plain := shopBehind(f, slowLine, 50, 6000)

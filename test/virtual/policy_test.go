@@ -7,17 +7,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/acl"
-	"syncagent/internal/bubble"
 	"syncagent/test/member"
 )
 
 // TestSerialsOfPeersAreKnownAtOnce puts a policy in force on one agent: a moment later it knows of every other one that
 // has it too, and the others know it of each other. Whoever looks at the peers right after an apply sees no false lag.
 func TestSerialsOfPeersAreKnownAtOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const latency = 10 * time.Millisecond
 		f := newFleet(t, 3, latency, 1)
 		defer f.close()
@@ -56,7 +56,7 @@ func TestSerialsOfPeersAreKnownAtOnce(t *testing.T) {
 
 // TestNewPolicyIsSentOnce holds that each agent gets the text of a new policy from one neighbour, and not from all.
 func TestNewPolicyIsSentOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 8, 20*time.Millisecond, 1)
 		defer f.close()
 		for _, a := range f.agents {
@@ -90,7 +90,7 @@ func TestNewPolicyIsSentOnce(t *testing.T) {
 
 // TestPolicyComesOnceThereIsRoom holds that an agent whose disk was full gets the policy that it could not store then.
 func TestPolicyComesOnceThereIsRoom(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, 10*time.Millisecond, 1)
 		defer f.close()
 		full := new(damage)

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/test/member"
@@ -58,7 +58,7 @@ func (a *agent) shows(values int, limit time.Duration) {
 // TestG1_ValuesPassMembersThatMayNotRead: only the ends of a row may read, and the hosts between them get nothing.
 func TestG1_ValuesPassMembersThatMayNotRead(t *testing.T) {
 	for _, hosts := range []int{3, 7} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t, hosts, 10*time.Millisecond, 1)
 			defer f.close()
 			writer, reader := f.agents[0], f.agents[hosts-1]
@@ -80,7 +80,7 @@ func TestG1_ValuesPassMembersThatMayNotRead(t *testing.T) {
 
 // TestG1_ValueOutlivesItsAuthor: the author is off, and the only other holder is a reader behind a relay.
 func TestG1_ValueOutlivesItsAuthor(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 4, 10*time.Millisecond, 1)
 		defer f.close()
 		f.setRights("a0 / rw\na1 / read\na3 / read\n")
@@ -96,7 +96,7 @@ func TestG1_ValueOutlivesItsAuthor(t *testing.T) {
 
 // TestG11_HolderBehindARelayComesBack: a reader that has waited in vain for long still gets the value soon.
 func TestG11_HolderBehindARelayComesBack(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3, 10*time.Millisecond, 1)
 		defer f.close()
 		writer, reader := f.agents[0], f.agents[2]
@@ -123,7 +123,7 @@ func TestSlowLineBehindARelay(t *testing.T) {
 		"a larger value":    {3, 2, 2_000_000},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, c.hosts, 300*time.Millisecond, 1)
 				defer f.close()
 				reader := f.agents[c.hosts-1]
@@ -139,7 +139,7 @@ func TestSlowLineBehindARelay(t *testing.T) {
 
 // TestG1_ReaderDialsTheHolder: hosts keep one connection each, and two readers are not connected until one waits for a value.
 func TestG1_ReaderDialsTheHolder(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 8, 10*time.Millisecond, 1)
 		defer f.close()
 		f.connections = 1

@@ -2,9 +2,8 @@ package virtual
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 // shape is the layout of a network.
@@ -32,7 +31,7 @@ func (s shape) newFleet(t testing.TB, n int, latency time.Duration, seed uint64)
 func TestG7_OnlyReadersGetAValue(t *testing.T) {
 	for _, s := range shapes {
 		t.Run(s.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := s.newFleet(t, 5, time.Millisecond, 1)
 				defer f.close()
 				f.setRights("a3 / rw\na4 / read\n")

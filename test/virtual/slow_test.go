@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/bubble"
 	"syncagent/test/wire"
 )
 
@@ -48,7 +48,7 @@ func TestSlowLineCatchesUp(t *testing.T) {
 		"large values": {1, 1, 800_000},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 4, 300*time.Millisecond, 1)
 				defer f.close()
 				for _, a := range f.agents {
@@ -79,7 +79,7 @@ func TestSlowLineGetsALargeWriteOnce(t *testing.T) {
 	const line = 4 * slowLine
 	for name, c := range map[string]struct{ values, size int }{"one import": {100, 4000}, "few values": {4, 60_000}} {
 		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 4, 20*time.Millisecond, 1)
 				defer f.close()
 				f.network.Slow = map[int]int{3: line}
@@ -101,7 +101,7 @@ func TestSlowLineGetsALargeWriteOnce(t *testing.T) {
 
 // TestG11_SlowLineHoldsUpNobodyElse: a host that fetches much from a peer on a slow line gets the values of a fast peer meanwhile.
 func TestG11_SlowLineHoldsUpNobodyElse(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3, 10*time.Millisecond, 1)
 		defer f.close()
 		far, asker, near := f.agents[0], f.agents[1], f.agents[2]

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"syncagent/agent/server/access"
-	"syncagent/internal/bubble"
 )
 
 // withCredential returns listeners that give out a value for every name.
@@ -77,7 +76,7 @@ func TestCredentialIsWholeOrRefused(t *testing.T) {
 		{"the store fails half-way", io.MultiReader(strings.NewReader("s3c"), iotest.ErrReader(errors.New("disk"))), 0, false},
 		{"systemd is slow to read a refusal", strings.NewReader(""), time.Hour, false},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			systemd := ask(withCredential(6, func() io.Reader { return c.value }))
 			time.Sleep(c.late)
 			got, _ := io.ReadAll(systemd)
@@ -89,7 +88,7 @@ func TestCredentialIsWholeOrRefused(t *testing.T) {
 }
 
 func TestStopWaitsForCredentials(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := withCredential(6, func() io.Reader { return strings.NewReader("s3cret") })
 		l.socket = nil
 		systemd, closed := ask(l), make(chan struct{})

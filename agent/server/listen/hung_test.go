@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/bubble"
 	"syncagent/internal/stall"
 )
 
 func TestFilesOnAHungMountHoldUpNothing(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		c := Config{TLS: TLS{Listen: "127.0.0.1:0", Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key")}, TokenFile: filepath.Join(dir, "token")}
 		writeCert(t, "server", 1000*time.Hour, c.TLS.Cert, c.TLS.Key)

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestUsersShareConnections(t *testing.T) {
@@ -50,7 +48,7 @@ func TestRotatingPoolTakesTheNewest(t *testing.T) {
 }
 
 func TestFullSocketRaisesAnAlarm(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, _ := testListeners(Config{})
 		var alarm atomic.Value
 		l.options.Alarm = func(code, setting, message string) { alarm.Store(code + " " + setting + ": " + message) }

@@ -4,12 +4,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestHeldRowsComeWithoutARelease(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var h Holdback
 		for first := uint64(1); first < 5; first += 2 {
 			h.Hold(Row{Number: first}, 2*time.Second)

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/internal/bubble"
 )
 
 // rewritable returns a database with an identity row and the row mq.
@@ -80,7 +80,7 @@ func TestRewriteKeepsItsRequestOnlyIfStillDue(t *testing.T) {
 
 func TestOpenViewEndsTheRewriteAndHoldsNobodyUp(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "store")
 		r := rewritable(t, dir)
 		outer := r.View()
@@ -113,7 +113,7 @@ func TestOpenViewEndsTheRewriteAndHoldsNobodyUp(t *testing.T) {
 
 func TestAwaitUsersWaitsOnlyForThoseOfItsMoment(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := rewritable(t, filepath.Join(t.TempDir(), "store"))
 		began, later := time.Now(), make(chan disk.View, 1)
 		time.AfterFunc(time.Second, func() { later <- r.View() })

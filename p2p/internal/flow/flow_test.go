@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )
@@ -41,7 +40,7 @@ func open(t *testing.T, l *Line) (*codec.Conn, net.Conn) {
 func TestFrameMayTakeAsLongAsItMoves(t *testing.T) {
 	const size = 200_000
 	for perSecond, want := range map[int]error{1000: nil, 10: os.ErrDeadlineExceeded} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, peer := open(t, new(Line))
 			go func() { _, _ = peer.Write([]byte{codec.FrameChunk, 0, size >> 16, size >> 8 & 0xff, size & 0xff}) }()
 			eachSecond(t, func(int) { _, _ = peer.Write(make([]byte, perSecond)) })
@@ -54,7 +53,7 @@ func TestFrameMayTakeAsLongAsItMoves(t *testing.T) {
 
 // Encryption and multiplexing make many bytes on the line of a few on the stream.
 func TestFramingKeepsNoDrippingStreamAlive(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l Line
 		f, peer := open(t, &l)
 		go func() { _, _ = peer.Write([]byte{codec.FrameChunk, 0, 1, 0, 0}) }()
@@ -83,7 +82,7 @@ func TestHowLongAnAnswerIsAwaited(t *testing.T) {
 		"a frame for a minute":   {func(l *Line, s int) { l.Sample(uint64(min(s, 60)) * 4000) }, time.Minute + limits.Lull},
 		"a frame without an end": {func(l *Line, s int) { l.Sample(uint64(s) * 4000) }, limits.Queued - time.Second + limits.Lull},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var l Line
 			f, _ := open(t, &l)
 			eachSecond(t, func(second int) { c.sample(&l, second) })
@@ -97,7 +96,7 @@ func TestHowLongAnAnswerIsAwaited(t *testing.T) {
 
 func TestWriteWaitsWhileThePeerReceives(t *testing.T) {
 	for says, want := range map[bool]error{true: nil, false: os.ErrDeadlineExceeded} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var l Line
 			f, peer := open(t, &l)
 			eachSecond(t, func(second int) {
@@ -116,7 +115,7 @@ func TestWriteWaitsWhileThePeerReceives(t *testing.T) {
 }
 
 func TestDead(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const usual = 8 * time.Second
 		var l Line
 		if !l.Dead(usual, usual) {
@@ -163,7 +162,7 @@ func TestLane(t *testing.T) {
 		"the peer sends other things": {perSecond: 300_000, race: 3000, free: true, passed: true},
 		"the transfer is fast":        {perSecond: 10 << 20, free: true, interruptible: true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var lane Lane
 			transfer, released := waiting(t, &lane, c.perSecond)
 			other := lane.Begin(new(Line), func() {})
@@ -195,7 +194,7 @@ func TestSlowRivalHasToWinTwice(t *testing.T) {
 		"twice in a row":    {[]float64{wins, wins}, true},
 		"among slow rivals": {[]float64{wins, 0, loses, wins}, true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var lane Lane
 			waiting(t, &lane, perSecond)
 			ctx, cancel := context.WithCancel(t.Context())
@@ -219,7 +218,7 @@ func TestSlowRivalHasToWinTwice(t *testing.T) {
 }
 
 func TestRacesTakeATenthOfAFullLine(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const perSecond, seconds = 4000, 240
 		var lane Lane
 		waiting(t, &lane, perSecond)

@@ -5,13 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 func TestOnlyTheFirstSmallWritesAreJoined(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := gathering(near)
 		large := strings.Repeat("x", gatherBytes)

@@ -6,12 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
-
-	"syncagent/internal/bubble"
 )
 
 // slowSecurity counts the handshakes that it begins. Each takes five seconds.
@@ -29,7 +28,7 @@ func (s *slowSecurity) SecureInbound(context.Context, net.Conn, peer.ID) (sec.Se
 func TestOnlyAnOverloadedHostLetsHandshakesWait(t *testing.T) {
 	const callers = 10 * handshakesAtOnce
 	for overloaded, want := range map[bool]int64{false: callers, true: 2 * handshakesAtOnce} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			security := &slowSecurity{}
 			turns := inTurn(security)
 			turns.isLate = func(time.Duration) bool { return overloaded }

@@ -6,9 +6,8 @@ import (
 	"io"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"syncagent/internal/bubble"
 )
 
 // slowAgent sends its answer in pieces, with a pause before each.
@@ -45,7 +44,7 @@ func TestProgressIsNotCutOff(t *testing.T) {
 		"an answer in pieces": {agent: slowAgent{9 * time.Second, 9 * time.Second, 9 * time.Second}},
 		"an agent that stops": {agent: slowAgent{time.Second, 11 * time.Second}, fails: true},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://agent/", nil)
 			if err != nil {
 				t.Fatal(err)

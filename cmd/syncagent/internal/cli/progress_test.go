@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
@@ -14,7 +15,6 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/bubble"
 )
 
 func TestProgress(t *testing.T) {
@@ -40,7 +40,7 @@ func TestProgress(t *testing.T) {
 
 // A timer prints the line, even before anything is counted. A step does not print it.
 func TestProgressPrintsByTheClock(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		p := startProgress(&out, "restoring", "paths")
 		time.Sleep(time.Second + progressEvery/2)
@@ -69,7 +69,7 @@ func TestProgressFollowsTheAgent(t *testing.T) {
 		},
 		`^\|compacting, 1s.*\|compacting, 2s\|$`: {nil, nil, nil},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var out strings.Builder
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second-time.Millisecond)

@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
@@ -23,7 +23,7 @@ type writers struct {
 func withWriters(t *testing.T, test func(*writers)) {
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir, err := os.MkdirTemp("", "both") // the name of a test is too long for a socket
 		must(t, err)
 		w := &writers{sites: &sites{fleet: &fleet{t: t, dir: dir, network: wire.New(2, time.Millisecond, 1)}}}

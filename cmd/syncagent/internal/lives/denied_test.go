@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -21,7 +21,7 @@ func TestTemplateInTheAgentFailsOnWhatItMayNotRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				l := newLife(t, 1, false)
 				admin, h := l.hosts[0], l.newHost(core)
 				l.admit(h)

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
@@ -27,7 +27,7 @@ func TestBootstrapHostFoundsOnlyANewNetwork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := emptyFleet(t, 1)
 				h, shared := f.newHost("hub"), filepath.Join(f.dir, "fleet")
 				h.run("init", "--fleet", shared, "--peer", h.hostPort())

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -76,7 +76,7 @@ func judgeSeed(t *testing.T, seed uint64, seen tally) {
 // withHistory runs a test in virtual time, with a fleet that has only ci so far.
 func withHistory(t *testing.T, seed uint64, seen tally, test func(*history)) {
 	today := time.Now()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(today)) // virtual time begins in 2000, and the kernel would date all files far in its future
 		test(newHistory(newEstate(t, seed, seen)))
 	})

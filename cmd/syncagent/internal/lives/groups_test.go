@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -21,7 +21,7 @@ func (r result) expect(t *testing.T, code int, pattern string) {
 
 func TestGroupWithServicesIsRenamedInSteps(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		sign := func(args ...string) result {
 			return s.hub.try(append(args, "--admin-key", filepath.Join(s.dir, "fleet", "admin.key"))...)

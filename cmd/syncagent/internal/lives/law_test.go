@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -96,7 +96,7 @@ func TestExitCodeZeroIsTrueOnEveryHost(t *testing.T) {
 
 // runRows runs the rows that need systemd in a situation, or the others.
 func runRows(t *testing.T, s situation, withSystemd bool) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, s, withSystemd)
 		for _, tr := range f.trials {
 			for range tr.runs {

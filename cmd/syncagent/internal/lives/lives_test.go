@@ -20,9 +20,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"syncagent/acl"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/p2p"
 	"syncagent/test/member"
@@ -63,7 +63,7 @@ func TestLives(t *testing.T) {
 	for seed := first; seed < first+uint64(*count); seed++ {
 		for name, oneFile := range map[string]bool{"host by host": false, "from one file": true} {
 			t.Run(fmt.Sprint(seed, " ", name), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) { newLife(t, seed, oneFile).pass() })
+				synctest.Test(t, func(t *testing.T) { newLife(t, seed, oneFile).pass() })
 			})
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -53,7 +53,7 @@ const (
 func withCluster(t *testing.T, form lockForm, test func(*cluster)) {
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{fleet: slowFleet(t, 5, max(form.latency, time.Millisecond)).withCI(), form: form, services: map[*host]func(){}}
 		t.Cleanup(func() {
 			for _, stop := range c.services {

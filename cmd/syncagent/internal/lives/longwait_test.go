@@ -2,10 +2,10 @@ package lives
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -13,7 +13,7 @@ import (
 func TestWaitLastsLongerThanOneCall(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		put := func(value, hosts string, code int, least, most time.Duration) {
 			t.Helper()

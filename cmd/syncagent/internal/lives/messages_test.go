@@ -6,16 +6,16 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
 func TestWaitNamesTheFullNameOfAHost(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		for _, hosts := range []string{"all", "shop0"} {
 			s.hub.try("put", "/hosts/shop0/app.ini", "own", "--wait", hosts, "--for", "mirrored").
@@ -26,7 +26,7 @@ func TestWaitNamesTheFullNameOfAHost(t *testing.T) {
 
 func TestLeavingAGroupNamesTheFilesThatGo(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		sign := func(args ...string) result {
 			return s.hub.try(append(args, "--admin-key", filepath.Join(s.dir, "fleet", "admin.key"))...)
@@ -54,7 +54,7 @@ func TestLeavingAGroupNamesTheFilesThatGo(t *testing.T) {
 
 func TestInterruptionSaysWhatGoesOn(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		interrupted := func(args ...string) result {
 			ctx, interrupt := context.WithCancel(context.Background())

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -39,7 +39,7 @@ func withApp(t *testing.T, kinds []string, test func(*sites)) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newSites(t, shapes[0], checkedMirror)
 				s.hub.run("put", "/templates/app", appTemplate)
 				s.hub.run("put", "/app/file.crt", "old")

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -81,7 +81,7 @@ func TestG7_OnlyTheCanaryGivesItsOutputInALargeFleet(t *testing.T) {
 func TestG16_OutputAboutAValueBesideAStoppedChangeStaysOnTheCanary(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], func(string) string { return sharingMirror })
 		s.hub.run("put", "/app/file", "bad")
 		time.Sleep(time.Minute)
@@ -95,7 +95,7 @@ func TestG7_OutputOfATemplateOutsideItsPrefixComesFromTheCanary(t *testing.T) {
 `
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		s.hub.run("put", "/templates/app", "rendered")
 		for _, h := range s.shops {

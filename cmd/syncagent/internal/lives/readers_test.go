@@ -16,9 +16,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -72,7 +72,7 @@ func TestEveryReaderThroughTheLifeOfASecret(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprint(e.name, ", restart ", restarts), func(t *testing.T) {
 				t.Parallel()
-				bubble.Test(t, func(t *testing.T) { e.happen(newVault(t, restarts)) })
+				synctest.Test(t, func(t *testing.T) { e.happen(newVault(t, restarts)) })
 			})
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -30,7 +30,7 @@ func (h *host) startService() (stop func()) {
 func withService(t *testing.T, test func(s *sites, rollOut []string, stopService func())) {
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSites(t, shapes[0], checkedMirror)
 		from := filepath.Join(s.dir, "release")
 		must(t, os.Mkdir(from, 0o755))

@@ -5,16 +5,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/test/wire"
 )
 
 // A pod runs join at each start, with whatever its secret has by then.
 func TestOnlyAMemberJoinsWithAnEndedInvitation(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := foundedFleet(t, 2)
 		invite := func(until string) string {
 			return "@" + f.newFile(until, f.depot.run("acl", "invite", "@hosts", "--permanent", "--until", until).stdout)

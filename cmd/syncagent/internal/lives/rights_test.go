@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 )
 
@@ -47,7 +47,7 @@ func TestModel_ChangeOfRightsChangesNoData(t *testing.T) {
 	first := testkit.Seed(t)
 	for seed := first; seed < first+uint64(*count); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := &routine{company: newCompany(t), dice: rand.New(rand.NewPCG(seed, 0))}
 				for range max(1, *steps/20) {
 					for _, i := range r.dice.Perm(len(chores)) {
@@ -184,7 +184,7 @@ func (c *company) startBeforeNetwork(h *host) {
 
 func TestDroppedVersionStaysInFilesUntilItsAuthorIsDistrusted(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		job, web := c.hire("job", "NAME /app rw"), c.hosts[1]
 		c.deploy(c.depot, c.last().with(values{"a": "a1."}), "--key", job.file)
@@ -217,7 +217,7 @@ func TestDroppedVersionStaysInFilesUntilItsAuthorIsDistrusted(t *testing.T) {
 
 func TestDroppedVersionStaysInFilesIfItsAuthorOnlyLosesItsName(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		job := c.hire("job", "NAME /app rw")
 		c.deploy(c.depot, c.last().with(values{"a": "a1."}), "--key", job.file)
@@ -233,7 +233,7 @@ func TestDroppedVersionStaysInFilesIfItsAuthorOnlyLosesItsName(t *testing.T) {
 
 func TestDroppedVersionWithoutASuccessorLeavesAHostThatWasOff(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		job, web, without := c.hire("job", "NAME /app rw"), c.hosts[1], c.last()
 		c.deploy(c.depot, without.with(values{"d": "d1."}), "--key", job.file)
@@ -249,7 +249,7 @@ func TestDroppedVersionWithoutASuccessorLeavesAHostThatWasOff(t *testing.T) {
 // Other hosts may still have or run a version that the admin's host has compacted since the lockout.
 func TestLateDropVoidsCompactedVersions(t *testing.T) {
 	testkit.Slow(t)
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCompany(t)
 		other, job := c.hire("other", "NAME /jobs rw"), c.hire("job", "NAME /jobs rw")
 		for _, a := range []author{other, job} {

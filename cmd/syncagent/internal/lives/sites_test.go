@@ -10,10 +10,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
@@ -63,7 +63,7 @@ func onEachShapeWith(t *testing.T, mirrors func(name string) string, test func(*
 	for _, sh := range shapes {
 		t.Run(sh.name, func(t *testing.T) {
 			t.Parallel()
-			bubble.Test(t, func(t *testing.T) { test(newSites(t, sh, mirrors)) })
+			synctest.Test(t, func(t *testing.T) { test(newSites(t, sh, mirrors)) })
 		})
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
@@ -25,7 +25,7 @@ func withFewLinks(t *testing.T, mirrors func(name string) string, test func(*sit
 	const others = 11
 	testkit.Slow(t)
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir, err := os.MkdirTemp("", "links") // the name of a test is too long for a socket
 		must(t, err)
 		s := &sites{fleet: &fleet{t: t, dir: dir, network: wire.New(1+others, time.Millisecond, 1)}}

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/bubble"
 	"syncagent/internal/testkit"
 	"syncagent/test/wire"
 )
@@ -32,7 +32,7 @@ func TestImportWait(t *testing.T) {
 		for _, trouble := range []string{"healthy", "refuses", "paused", "off"} {
 			t.Run(policy+"/"+trouble, func(t *testing.T) {
 				t.Parallel()
-				bubble.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					d := newDelivery(t, policy == "narrow", trouble)
 					d.row("at first")
 					d.row("at first", "web")

@@ -3,16 +3,16 @@ package valuecmd
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/bubble"
 	"syncagent/internal/record"
 )
 
 func TestPipedWatchTellsVersionsOfOneSecondApart(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		lines := newPipedLines(&out)
 		for _, path := range []string{"/a", "/b", "/a", "/a", "/b"} {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"syncagent/internal/bubble"
 	"syncagent/sync/trigger"
 )
 
@@ -33,7 +33,7 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 		{name: "the next change waits for a short hold", hold: 10, overtake: 2, answers: always, took: 10},
 		{name: "but not for a long one", hold: 600, overtake: 2, answers: always, want: ErrOvertaken, took: 15},
 	} {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			now := func() int { return int(time.Since(began) / time.Second) }
 			p := Probe{
