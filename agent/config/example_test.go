@@ -145,7 +145,6 @@ func (c comments) section(of reflect.Value, indent string) (out string) {
 // entry returns an element of a list, such as a mirror, with an example for each key. Without examples, the list's own comment has some.
 func (c comments) entry(of reflect.Type) (out string) {
 	for f := range of.Fields() {
-		f := f
 		comment := c[of.Name()+"."+f.Name]
 		value := strings.ReplaceAll(cmp.Or(f.Tag.Get("example"), f.Tag.Get("default")), "'", `"`)
 		switch {

@@ -52,7 +52,7 @@ func (k *keptPipe) isFull() bool { return k.restSize > maxInMemory }
 
 // keyStream needs no random IV, because the key encrypts one text.
 func (k *keptPipe) keyStream() cipher.Stream {
-	return cipher.NewCTR(k.key, make([]byte, aes.BlockSize))
+	return cipher.NewCTR(k.key, make([]byte, aes.BlockSize)) //nolint:gosec // see above
 }
 
 // unread is the part of a pipe that is not kept yet.
