@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -29,7 +30,7 @@ func TestEveryFlagComesFromTheEnvironment(t *testing.T) {
 			}
 			meaning[name] = f
 			kind := f.Value.Type()
-			if kind == "" { // a setting with a text form
+			if strings.HasPrefix(kind, "*") { // a setting with a text form
 				kind, _ = pflag.UnquoteUsage(f)
 			}
 			sample, ok := samples[kind]
