@@ -2,7 +2,6 @@ package convert
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"strings"
 	"unicode"
@@ -55,12 +54,15 @@ func readConsul(p *pairs) error {
 	})
 }
 
-// exactText is a string of JSON that must not get U+FFFD in place of an escape.
+// exactText is the key of an element, which must not get U+FFFD in place of an escape.
 type exactText string
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (t *exactText) UnmarshalJSON(text []byte) error {
-	return cmp.Or(checkUnicode(text), json.Unmarshal(text, (*string)(t)))
+	if json.Unmarshal(text, (*string)(t)) != nil { // the decoder would not name the field
+		return errorf(`"key": want a string`)
+	}
+	return checkUnicode(text)
 }
 
 // isText reports whether a value is readable text.

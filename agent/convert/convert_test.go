@@ -122,3 +122,16 @@ func TestMistakeInALineIsFound(t *testing.T) {
 		t.Errorf("%q, %v; want %s", got, err, want)
 	}
 }
+
+func TestFaultOfAnExportIsNamed(t *testing.T) {
+	const element = `{"key":"a","flags":0,"value":"QUJD"}`
+	for text, want := range map[string]string{
+		`[` + element:                           "it is cut off",
+		`[` + element + `,`:                     "it is cut off",
+		`[{"key":12,"flags":0,"value":"QUJD"}]`: `"key": want a string`,
+	} {
+		if _, err := read(text, "consul"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %s", text, err, want)
+		}
+	}
+}

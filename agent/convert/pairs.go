@@ -165,7 +165,8 @@ func (p *pairs) documents(begin json.Delim, want string, one func(*json.Decoder)
 func badJSON(d *json.Decoder, err error) error {
 	_, syntax := errors.AsType[*json.SyntaxError](err)
 	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF),
+		syntax && err.Error() == "unexpected end of JSON input": // between two elements, only the text tells it from other faults
 		return errorf("it is cut off")
 	case errors.Is(err, encoding.ErrInvalidUTF8):
 		return errNotUTF8

@@ -245,9 +245,9 @@ func explain(err error, text []byte) error {
 		return fmt.Errorf("bad json: %s", strings.TrimPrefix(err.Error(), "json: "))
 	case wrong.Field == "":
 		return fmt.Errorf(`want one object such as {"path": "/certs", "command": "true"} in a file, not %s`, found+wrong.Value)
-	case wrong.Field == "timeout":
+	case strings.EqualFold(wrong.Field, "timeout"):
 		return errors.New(`"timeout": want a duration in quotes, such as "30s"`)
-	case wrong.Field == "null":
+	case strings.EqualFold(wrong.Field, "null"):
 		return errors.New(`"null": want true or false`)
 	}
 	return fmt.Errorf("%q: want a text in quotes, not %s", wrong.Field, found+wrong.Value)

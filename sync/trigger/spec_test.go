@@ -37,6 +37,7 @@ func TestParse(t *testing.T) {
 		{"number as command", `{"path":"/a","command":5}`, `"command": want a text`},
 		{"number as path", `{"path":5,"command":"x"}`, `"path": want a text in quotes, not a number`},
 		{"number as timeout", `{"path":"/a","command":"x","timeout":30}`, `"timeout": want a duration in quotes`},
+		{"number for a switch in capitals", `{"path":"/a","command":"x","NULL":3}`, "want true or false"},
 		{"list around it", `[{"path":"/a","command":"x"}]`, "in a file, not an array"},
 		{"too long", `{"path":"/a","command":"x","timeout":"25h"}`, "timeout"},
 	} {

@@ -64,7 +64,7 @@ func TestDocumentModule(t *testing.T) {
 	user := filepath.Join(dir, "user")
 	for name, content := range map[string]string{
 		"main.go": program[1],
-		"go.mod":  "module example.com/user\n\ngo 1.27.0\n\n" + strings.ReplaceAll(lines[1], "COMMIT", commit),
+		"go.mod":  "module example.com/user\n\ngo 1.27.5\n\n" + strings.ReplaceAll(lines[1], "COMMIT", commit),
 	} {
 		if err := os.MkdirAll(user, 0o755); err != nil {
 			t.Fatal(err)
