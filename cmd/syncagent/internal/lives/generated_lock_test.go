@@ -100,7 +100,7 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 		h.excuse(unbrokenLock)
 	case len(fresh) == 0 && a.wellAt == forever && h.wasStoppedInHold(a, rivals, troubleKind.stopsAgent): // its probe has failed since
 		h.excuse(resumedProbe)
-	case slices.Equal(r.words, a.restart.words) && h.wasStoppedInHold(a, rivals, func(k troubleKind) bool { return k == servicesOff }):
+	case slices.Equal(r.words, a.restart.words) && h.wasStoppedInHold(a, rivals, func(k troubleKind) bool { return k == servicesOff || k.stopsAgent() }):
 		h.excuse(resumedProbe)
 	case h.lostLease(a.app, a.restart, r.at):
 		h.excuse(expirySkipsCheck)
