@@ -227,11 +227,59 @@ func (r remoteReader) policy(serial int, lines ...string) []byte {
 	return r.ahead.network.Policy(serial, map[string]record.PublicKey{"web0": r.ahead.key, "web1": r.behind.key}, lines...)
 }
 
+// putAsJob gives both agents two values of the job. Only b has an earlier version to fall back to.
+func (r remoteReader) putAsJob() {
+	r.t.Helper()
+	for _, path := range []string{"/certs/b", "/certs/c"} {
+		_, err := dialAll(r.t, r.ahead).WithKey(r.job, "").Put(r.t.Context(), path, []byte(strings.ToUpper(filepath.Base(path))))
+		r.must(err)
+	}
+	eventually(r.t, "the second agent has both values", func() bool {
+		b, _ := r.behind.get("/certs/b")
+		c, _ := r.behind.get("/certs/c")
+		return b+c == "BC"
+	})
+}
+
+func TestRemoteReaderRemembersRevocationsBetweenRuns(t *testing.T) {
+	t.Parallel()
+	for kind, reader := range remoteReaders {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			r := newConnectedReader(t)
+			r.putAsJob()
+			r.behind.cutOff()
+			r.must(reader(r).Once(t.Context()))
+			r.await("aBC")
+			r.ahead.apply(r.policy(2, fmt.Sprint("identity job ", record.KeyOf(r.job))))
+			r.must(reader(r).Once(t.Context()))
+			r.await("ab")
+
+			r.ahead.stop()
+			if err := reader(r).Once(t.Context()); err == nil || !strings.Contains(err.Error(), "lacks the policy") {
+				t.Errorf("a run with only the outdated agent: %v", err)
+			}
+			r.await("ab")
+
+			r.ahead.start()
+			r.ahead.mustPut("/certs/d", "d")
+			r.ahead, r.behind = r.behind, r.ahead // the run begins with the outdated agent
+			r.must(reader(r).Once(t.Context()))
+			r.await("abd")
+
+			r.ahead.apply(r.policy(3, fmt.Sprint("identity job ", record.KeyOf(r.job)), "job / rw"))
+			r.ahead.mustPut("/certs/d", "d")
+			r.must(reader(r).Once(t.Context()))
+			r.await("aBCd")
+		})
+	}
+}
+
 func TestRemoteReaderKeepsRevokedValuesOut(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	refused := func(r remoteReader) {
-		r.awaitLog("lacks policy 2")
+		r.awaitLog("lacks the policy")
 		r.await("ab")
 	}
 	ends := map[string]func(r remoteReader, revocation []byte){
@@ -263,15 +311,7 @@ func TestRemoteReaderKeepsRevokedValuesOut(t *testing.T) {
 			t.Run(kind+", "+name, func(t *testing.T) {
 				t.Parallel()
 				r := newConnectedReader(t)
-				for _, path := range []string{"/certs/b", "/certs/c"} { // only b has an earlier version to fall back to
-					_, err := dialAll(t, r.ahead).WithKey(r.job, "").Put(t.Context(), path, []byte(strings.ToUpper(filepath.Base(path))))
-					r.must(err)
-				}
-				eventually(t, "the second agent has both values", func() bool {
-					b, _ := r.behind.get("/certs/b")
-					c, _ := r.behind.get("/certs/c")
-					return b+c == "BC"
-				})
+				r.putAsJob()
 				r.behind.cutOff()
 				r.run(reader(r))
 				r.await("aBC")

@@ -110,10 +110,7 @@ func (l *deleteLog) save() error {
 	if len(l.unsaved) == 0 {
 		return nil
 	}
-	if err := safepath.MkdirAll(filepath.Dir(l.file), 0o700); err != nil {
-		return err
-	}
-	dir, err := safepath.OpenRoot(filepath.Dir(l.file))
+	dir, err := openStateDir(l.file)
 	if err != nil {
 		return err
 	}
@@ -129,6 +126,14 @@ func (l *deleteLog) save() error {
 	}
 	clear(l.unsaved)
 	return nil
+}
+
+// openStateDir opens the directory of a state file, and makes it if it is missing.
+func openStateDir(file string) (*os.Root, error) {
+	if err := safepath.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return nil, err
+	}
+	return safepath.OpenRoot(filepath.Dir(file))
 }
 
 // deleteLines returns the lines of the file for some deletes.

@@ -32,7 +32,7 @@ type failover struct {
 	log *slog.Logger
 	// isPreview is FailoverOptions.IsPreview.
 	isPreview func() bool
-	// started lets the first call load the deletes of earlier runs.
+	// started lets the first call load the deletes and revocations of earlier runs.
 	started sync.Once
 	// mustRelist is set when a hidden value may count again. The agent reports no change for it, so the next list of changes is refused.
 	mustRelist atomic.Bool
@@ -47,17 +47,15 @@ type failover struct {
 	inRollout map[string]bool
 	// lastMove is when failover last moved the client to an agent that has more of the deletes.
 	lastMove time.Time
-	// revoked has, by path, the last version that an agent has called revoked during this run.
-	revoked map[string]string
-	// revokedBy is the highest serial of a policy that has revoked one of them.
-	revokedBy uint64
+	// revoked has the versions that an agent has called revoked.
+	revoked revocations
 }
 
 // FailoverOptions are the options of WithFailover.
 type FailoverOptions struct {
-	// StateDir is the directory for journals. The record of deletes is saved there.
+	// StateDir is the directory for journals. The records of deletes and revocations are saved there.
 	StateDir string
-	// Target is the directory of the mirror, or the destination of the template. The record of deletes is named after it.
+	// Target is the directory of the mirror, or the destination of the template. The records are named after it.
 	Target string
 	// Log gets warnings. It may be nil.
 	Log *slog.Logger
@@ -74,7 +72,7 @@ func WithFailover(s Source, o FailoverOptions) Source {
 	s.failover = &failover{
 		overHTTP: overHTTP{s.Client}, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), isPreview: o.IsPreview,
 		deletes: newDeleteLog(o.StateDir, o.Target), hidden: map[string]string{}, inRollout: map[string]bool{},
-		revoked: map[string]string{},
+		revoked: newRevocations(o.StateDir, o.Target),
 	}
 	return s
 }
@@ -90,6 +88,7 @@ func (t *failover) Entries(ctx context.Context, r *apiv1.ListRequest, fn func(*a
 	if len(r.GetPaths()) == 0 || changes {
 		t.askAboutRollouts(ctx)
 	}
+	defer t.save() // a revocation may have ended
 	var old []*apiv1.Entry
 	checkRevoked := t.revocationCheck(ctx)
 	cursor, err := t.overHTTP.Entries(ctx, r, func(e *apiv1.Entry) error {
@@ -134,8 +133,8 @@ func (t *failover) Download(ctx context.Context, path, version string) (*apiv1.E
 	return e, content, nil
 }
 
-// Known implements transport, and saves the deletes in the answers. Mirrors and templates make this call before they drop a value, so
-// a delete is on disk before its file is removed.
+// Known implements transport, and saves the deletes and revocations in the answers. Mirrors and templates make this call before they drop
+// a value, so the reason is on disk before its file is removed.
 func (t *failover) Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error) {
 	t.start(ctx)
 	answers, err := t.overHTTP.Known(ctx, versions)
@@ -145,8 +144,8 @@ func (t *failover) Known(ctx context.Context, versions []*apiv1.KnownRequest_Ver
 		}
 		t.noteRollout(versions[i].GetPath(), a.GetRollout() && a.GetDeleted() == nil)
 	}
-	t.save()
 	t.noteRevoked(ctx, versions, answers)
+	t.save()
 	return answers, err
 }
 
@@ -192,7 +191,7 @@ func (t *failover) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*ap
 	err := t.overHTTP.Watch(ctx, r, func(e *apiv1.Event) error {
 		if e.GetType() == apiv1.EventType_EVENT_TYPE_DELETE {
 			t.noteDelete(e.GetEntry())
-		} else if t.outdated(e.GetEntry()) || t.wasRevoked(e.GetEntry()) {
+		} else if t.outdated(e.GetEntry()) || t.wasRevoked(e.GetEntry().GetPath(), e.GetEntry().GetVersion()) {
 			return mirror.ErrReset
 		}
 		return fn(e)

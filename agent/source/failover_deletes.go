@@ -18,13 +18,16 @@ import (
 // older than any value, and therefore hides nothing: the file returns at once if the rollout is taken back.
 var byRollout = record.Version{HLC: 1}
 
-// start loads the deletes that earlier runs have seen, and moves the client to an agent that has the newest of them. Only its first
-// call does anything.
+// start loads the deletes and revocations that earlier runs have seen, and moves the client to an agent that has the newest of those
+// deletes, or else the revocations. Only its first call does anything.
 func (t *failover) start(ctx context.Context) {
 	t.started.Do(func() {
 		t.mu.Lock()
 		if err := t.deletes.load(); err != nil {
 			t.log.Warn("cannot read which values were deleted", "error", err)
+		}
+		if err := t.revoked.load(); err != nil {
+			t.log.Warn("cannot read which values were revoked", "error", err)
 		}
 		for path, v := range t.deletes.last {
 			if v == byRollout {
@@ -34,6 +37,7 @@ func (t *failover) start(ctx context.Context) {
 		newest := t.deletes.newest()
 		t.mu.Unlock()
 		t.move(survey(ctx, t.Client, newest).better)
+		t.leaveOutdatedAgent(ctx)
 	})
 }
 
@@ -105,7 +109,7 @@ func (t *failover) forget(asked map[string]record.Version, paths []string) {
 	}
 }
 
-// save writes the remembered deletes to disk. It only warns if that fails, because a mirror must still remove files on a full disk.
+// save writes the deletes and revocations to disk. It only warns if that fails, because a mirror must still remove files on a full disk.
 func (t *failover) save() {
 	if t.isPreview != nil && t.isPreview() {
 		return
@@ -114,5 +118,8 @@ func (t *failover) save() {
 	defer t.mu.Unlock()
 	if err := t.deletes.save(); err != nil {
 		t.log.Warn("cannot record which values were deleted", "error", err)
+	}
+	if err := t.revoked.save(); err != nil {
+		t.log.Warn("cannot record which values were revoked", "error", err)
 	}
 }

@@ -2,6 +2,8 @@ package source
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 
 	"connectrpc.com/connect"
@@ -17,21 +19,24 @@ import (
 
 // noteRevoked remembers the versions that the answers call revoked, and the serial of the agent's policy.
 func (t *failover) noteRevoked(ctx context.Context, asked []*apiv1.KnownRequest_Version, answers []*apiv1.KnownResponse_Answer) {
-	isNew := false
-	t.mu.Lock()
+	var news []*apiv1.KnownRequest_Version
 	for i, v := range asked[:min(len(asked), len(answers))] {
-		if answers[i].GetRevoked() && t.revoked[v.GetPath()] != v.GetVersion() {
-			t.revoked[v.GetPath()], isNew = v.GetVersion(), true
+		if answers[i].GetRevoked() && !t.wasRevoked(v.GetPath(), v.GetVersion()) {
+			news = append(news, v)
 		}
 	}
-	t.mu.Unlock()
-	if !isNew {
+	if len(news) == 0 {
 		return
 	}
-	serial, _ := t.policySerial(ctx) // the files must go even without it
+	serial, err := t.policySerial(ctx)
+	if err != nil { // the files must go even without it
+		serial = unknownSerial
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.revokedBy = max(t.revokedBy, serial)
+	for _, v := range news {
+		t.revoked.add(v.GetPath(), v.GetVersion(), serial)
+	}
 }
 
 // policySerial returns the serial of the policy of the agent in use.
@@ -46,11 +51,21 @@ func (t *failover) policySerial(ctx context.Context) (uint64, error) {
 }
 
 // wasRevoked reports whether an agent has called this version revoked.
-func (t *failover) wasRevoked(e *apiv1.Entry) bool {
+func (t *failover) wasRevoked(path, version string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	version, found := t.revoked[e.GetPath()]
-	return found && version == e.GetVersion()
+	return t.revoked.has(path, version)
+}
+
+// leaveOutdatedAgent moves the client on if the agent in use lacks a known revocation. A single run has no second read to do that for.
+func (t *failover) leaveOutdatedAgent(ctx context.Context) {
+	t.mu.Lock()
+	versions := maps.Clone(t.revoked.Versions)
+	t.mu.Unlock()
+	if len(versions) > 0 {
+		path := slices.Min(slices.Collect(maps.Keys(versions)))
+		_ = t.checkPolicy(ctx, path, versions[path]) // a read that meets the value reports it
+	}
 }
 
 // revocationCheck returns a check for the entries of one read. It fails for a revoked value, and forgets a revocation that has ended.
@@ -59,16 +74,16 @@ func (t *failover) revocationCheck(ctx context.Context) func(*apiv1.Entry) error
 	var once sync.Once
 	var refusal error
 	return func(e *apiv1.Entry) error {
-		if !t.wasRevoked(e) {
+		if !t.wasRevoked(e.GetPath(), e.GetVersion()) {
 			return nil
 		}
-		once.Do(func() { refusal = t.checkPolicy(ctx, e) })
+		once.Do(func() { refusal = t.checkPolicy(ctx, e.GetPath(), e.GetVersion()) })
 		if refusal != nil {
 			return refusal
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		delete(t.revoked, e.GetPath())
+		t.revoked.forget(e.GetPath())
 		return nil
 	}
 }
@@ -76,17 +91,17 @@ func (t *failover) revocationCheck(ctx context.Context) func(*apiv1.Entry) error
 // checkPolicy returns an error if the agent in use shows a revoked value only because its policy is outdated. The value counts again
 // if a later policy allows it, or if all agents answer and none has the revocation, as after a restore from backup.
 // If another agent has the revocation, the client moves there for its next read.
-func (t *failover) checkPolicy(ctx context.Context, e *apiv1.Entry) error {
+func (t *failover) checkPolicy(ctx context.Context, path, version string) error {
 	t.mu.Lock()
-	needed := t.revokedBy
+	needed := t.revoked.Serial
 	t.mu.Unlock()
 	serial, err := t.policySerial(ctx)
 	if err != nil || serial >= needed {
 		return err
 	}
-	refusal := api.Errorf(api.CodeUnreachable, "the agent in use lacks policy %d, which has revoked the value of %s: "+
-		"the files stay as they are until it has that policy (syncagent acl apply), or another agent answers", needed, e.GetPath())
-	asked := []*apiv1.KnownRequest_Version{{Path: e.GetPath(), Version: e.GetVersion()}}
+	refusal := api.Errorf(api.CodeUnreachable, "the agent in use lacks the policy that has revoked the value of %s: "+
+		"the files stay as they are until it has that policy (syncagent acl apply), or another agent answers", path)
+	asked := []*apiv1.KnownRequest_Version{{Path: path, Version: version}}
 	allAnswer := true
 	for kv, use := range t.EachAgent() {
 		limited, cancel := context.WithTimeout(ctx, surveyTimeout)
