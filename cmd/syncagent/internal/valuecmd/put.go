@@ -106,7 +106,14 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 		}
 	}
 	redirected := value == "-"
-	if offersMode(r, mode) && (!redirected || w.IsNew(ctx, path)) { // a redirection does not close a value that is public
+	takesMode := offersMode(r, mode)
+	if takesMode && redirected { // a redirection does not close a value that is public
+		takesMode, err = w.IsNew(ctx, path)
+		if err != nil {
+			return err
+		}
+	}
+	if takesMode {
 		takeMode(ctx, env, r, mode, redirected)
 	}
 	done, err := w.Write(ctx, batch.PutOps(r), large)

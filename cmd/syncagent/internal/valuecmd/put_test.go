@@ -1,9 +1,15 @@
 package valuecmd
 
 import (
+	"context"
+	"io"
+	"os"
 	"path/filepath"
 	"testing"
 
+	"connectrpc.com/connect"
+
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/cmd/syncagent/internal/writer"
@@ -30,5 +36,32 @@ func TestWriteOptionsAreOfOneCommand(t *testing.T) {
 		if exit != test.exit {
 			t.Errorf("%+v: exit code %d, want %d: %v", test.options, exit, test.exit, err)
 		}
+	}
+}
+
+// withoutModes is an agent that takes writes, but fails when it is asked for the mode of a path.
+type withoutModes struct{ *clitest.Agent }
+
+func (withoutModes) Clock(context.Context, *connect.Request[apiv1.ClockRequest]) (*connect.Response[apiv1.ClockResponse], error) {
+	return nil, clitest.Error(connect.CodeInternal, "internal", "the store cannot be read")
+}
+
+func TestPrivateInputIsNotWrittenIfItsPathMayBeNew(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(name, []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	input, err := os.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = input.Close() })
+	agent := withoutModes{clitest.NewAgent()}
+	env := cli.NewEnv(t.Context(), input, io.Discard, io.Discard)
+	env.Socket = clitest.ServeKV(t, agent)
+	err = runPut(t.Context(), env, []string{"/password", "-"}, putOptions{})
+	if err == nil || len(agent.Paths()) > 0 {
+		t.Errorf("the put has written %q: %v", agent.Paths(), err)
 	}
 }

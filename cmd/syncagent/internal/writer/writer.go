@@ -243,14 +243,14 @@ func (w *Writer) Failure(err error, done string) error {
 	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), cause).WithHint("%s", cause.Hint)
 }
 
-// IsNew reports whether a path has neither a value nor a mode, as far as this host knows. If it cannot tell, the write says why.
-func (w *Writer) IsNew(ctx context.Context, path string) bool {
+// IsNew reports whether a path has neither a value nor a mode, as far as this host knows. With an agent that does not say, it is not new.
+func (w *Writer) IsNew(ctx context.Context, path string) (bool, error) {
 	ctx, cancel := w.env.WithShortTimeout(ctx)
 	defer cancel()
 	modes, err := w.agent.PathModes(ctx, []string{path})
 	if err != nil || len(modes) == 0 {
-		return false
+		return false, err
 	}
 	before := api.BeforeOf(modes[0])
-	return before == filemode.Before{State: filemode.Absent} || before == filemode.Before{State: filemode.Unsynced}
+	return before == filemode.Before{State: filemode.Absent} || before == filemode.Before{State: filemode.Unsynced}, nil
 }
