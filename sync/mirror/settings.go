@@ -310,12 +310,16 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 		if !s.lockCheck.mayRun(ctx, nil) {
 			return stillOpen
 		}
+		s.oweProbeIfUp(ctx)
 		if r := s.loader.try(ctx, nil); r.Err != nil {
 			return refusalOf(fmt.Sprint("its command fails: ", r.Err), progress.FailureCommand, string(r.Output))
 		}
 		t.passed |= progress.TestCommand
 	}
 	if !t.loaded {
+		if !o.Triggers.Empty() {
+			s.oweProbeIfUp(ctx)
+		}
 		for _, one := range o.Triggers.Status() {
 			o.Triggers.Restore(one.Name, s.j.Summary().Seq, []trigger.Change{{Path: o.Prefix}}) // those of paths below it ignore that
 		}
@@ -330,6 +334,14 @@ func (s *session) testWithoutFiles(ctx context.Context) finding {
 		}
 	}
 	return t.pass()
+}
+
+// oweProbeIfUp is called before a command runs without files. An application that works without them keeps the restart lock until it is
+// back. One that is down may need its first files, and must not block the other hosts until they come.
+func (s *session) oweProbeIfUp(ctx context.Context) {
+	if s.lock != nil && !s.loader.isDown(ctx) {
+		s.lock.oweProbe(nil)
+	}
 }
 
 // lacksFiles says why the directory is not ready for the tests. The settings are not at fault for local edits, for changes that wait, or
@@ -379,6 +391,9 @@ func (s *session) loadOnce(ctx context.Context, paths []string) error {
 		covered := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !record.Covers(t.Path, s.desired.Absolute(path)) })
 		if err := s.j.Append(journal.Record{Due: journal.NewMarks(t.Name, covered, seq)}); err != nil {
 			return err
+		}
+		if len(covered) > 0 {
+			s.lock.oweProbe(paths)
 		}
 		s.o.Triggers.Restore(t.Name, seq, s.o.changesOf(covered))
 	}

@@ -357,6 +357,55 @@ func TestG17_CheckThatFailsUnderTheLockRefusesATrial(t *testing.T) {
 	}
 }
 
+// A confirmed services file stays whatever the verdict, so only the mirror can keep the lock for an application that stays down.
+func TestG17_NewCommandKeepsTheLockUntilTheProbePasses(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ trigger, empty, wasDown bool }{
+		"command":                      {},
+		"trigger":                      {trigger: true},
+		"command without files":        {empty: true},
+		"trigger without files":        {trigger: true, empty: true},
+		"application that needs files": {trigger: true, empty: true, wasDown: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			if !c.empty {
+				b.src.write(put("/p/a", "1"))
+			}
+			b.mustOnce()
+			down := b.dir + ".down"
+			restart := "touch '" + down + "'"
+			b.withLock()
+			b.opt.Probe, b.opt.Hold = shell("test ! -e '"+down+"'"), time.Millisecond
+			if c.wasDown {
+				b.opt.Probe = shell("false")
+			}
+			if c.trigger {
+				b.opt.Triggers = trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "t", Path: "/p", Command: restart, Timeout: time.Minute}}})
+			} else {
+				b.opt.Trial = shell(restart)
+			}
+			state := StateDir(b.state)
+			if err := state.Save(true); err != nil {
+				t.Fatal(err)
+			}
+			m := b.run()
+			eventually(t, "the last verdict on the settings", func() bool {
+				tried, _ := state.Trial()
+				return tried.Final
+			})
+			if use := m.LockUse(); use.Probes == c.wasDown {
+				t.Fatalf("after the restart: %+v", use)
+			}
+			if err := errors.Join(state.DropSavepoint(), os.Remove(down)); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the lock is free", func() bool { return !m.LockUse().Probes })
+		})
+	}
+}
+
 func TestG17_OnlyACommandOfTheTrialWaivesTheCheck(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
