@@ -9,6 +9,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
+	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
 	"syncagent/p2p"
@@ -41,6 +42,9 @@ func (s *Set) checkOtherParts(ctx context.Context, title string, one controlled,
 	host, path := s.hostThatLacks(ctx, slices.Sorted(maps.Keys(marked)), rest)
 	if host == "" {
 		return nil
+	}
+	if !access.CallerOf(ctx).MayRead(s.o.Store.Policy(), path) {
+		path = "a path that you may not read"
 	}
 	return api.Errorf(api.CodePrecondition, "mirror %s leaves out %s, which %s needs to take the same write, so nothing was done", title, path, host).
 		WithHint("run the command on a host that mirrors the whole write, or without --all-hosts on each host")

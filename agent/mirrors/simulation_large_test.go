@@ -76,6 +76,9 @@ func (w *world) isNear(a, b *simHost) bool {
 func (h *simHost) answer(set *Set, asker *simHost, question []byte) []byte {
 	q := &apiv1.WaveQuestion{}
 	h.w.must(proto.Unmarshal(question, q))
+	h.mu.Lock()
+	h.heardOf = append(h.heardOf, q.GetUsesOf()...)
+	h.mu.Unlock()
 	if q.GetFollower() == nil {
 		return set.Answer(asker.key, question)
 	}

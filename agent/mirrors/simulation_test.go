@@ -233,18 +233,18 @@ func (w *world) openStore(top, name string) *crdtstore.Store {
 func (w *world) setPolicy() []byte {
 	w.serial++
 	text := fmt.Sprintf("syncagent-policy 1\nnetwork %s\nserial %d\n", record.NetworkID{1}, w.serial)
-	member := func(name string, key record.PublicKey) {
-		text += fmt.Sprintf("identity %s %s\n%[1]s peer\n%[1]s / %[3]s\n", name, key, cmp.Or(w.rights, "rw"))
+	member := func(name string, key record.PublicKey, prefix string) {
+		text += fmt.Sprintf("identity %s %s\n%[1]s peer\n%[1]s %[3]s %[4]s\n", name, key, prefix, cmp.Or(w.rights, "rw"))
 	}
-	member("operator", record.KeyOf(simKey("operator")))
+	member("operator", record.KeyOf(simKey("operator")), "/")
 	if !w.revoked {
-		member("thief", record.KeyOf(simKey("thief")))
+		member("thief", record.KeyOf(simKey("thief")), "/")
 	}
 	for _, h := range w.hosts {
-		member(h.name, h.key)
+		member(h.name, h.key, cmp.Or(h.scope, "/"))
 	}
 	for _, p := range w.dead {
-		member(p.Name, p.Peer)
+		member(p.Name, p.Peer, "/")
 	}
 	signed := acl.Sign([]byte(text), record.NetworkID{1}, simKey("operator"))
 	w.must(w.store.SetPolicy(w.t.Context(), signed))
