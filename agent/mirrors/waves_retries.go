@@ -14,7 +14,8 @@ import (
 // host that have failed with the same write:
 //
 //  1. The refusal of one does not hold back the next change of the other. Both have loaded that write already.
-//  2. When that change goes live, the refusing mirror tries its part once more.
+//  2. When the files of that change are in place, the refusing mirror tries its part once more. It does not wait for their verdict, which
+//     may need that part.
 //
 // Other hosts stay stopped until both have passed.
 
@@ -24,6 +25,36 @@ type repair struct {
 	Of      writeSet `json:"of,omitempty"`      // the mirror had failed with these
 	With    writeSet `json:"with,omitempty"`    // the other writes of the change
 	Retried []string `json:"retried,omitempty"` // the gates whose mirrors were told to try again
+
+	Before *refusedFiles `json:"before,omitempty"` // what the repair has yet to replace; nil: it is in place
+}
+
+// refusedFiles describes the directory of a mirror that has refused a change.
+type refusedFiles struct {
+	Newest uint64 `json:"newest,omitempty"` // the number of its last change that has not passed; 0: there is none
+	Lacks  bool   `json:"lacks,omitempty"`  // the refused change is not in place, as after a rollback
+}
+
+func refusedFilesOf(s *state) *refusedFiles {
+	f := &refusedFiles{Lacks: s.last.Change == 0}
+	for _, v := range s.unsettled {
+		f.Newest = max(f.Newest, v.Change)
+	}
+	return f
+}
+
+// areReplacedIn reports whether the mirror has later files in a state. An open verdict is not enough, since it begins before the check.
+func (f *refusedFiles) areReplacedIn(s *state) bool {
+	now := refusedFilesOf(s)
+	caughtUp := f.Lacks && !now.Lacks // a repair that restores the old values changes no file
+	return s.last.Result.Ended() || now.Newest > f.Newest || caughtUp
+}
+
+// refusedFiles returns those of the state that the gate has last noted.
+func (g *waveGate) refusedFiles() *refusedFiles {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return refusedFilesOf(&g.noted.state)
 }
 
 // failedWrites returns those with which a mirror has failed since it last worked, given its last verdict.
@@ -53,7 +84,7 @@ func (g *waveGate) noteRepair(change []mirror.Planned) {
 	if g.lastVerdict().Result != progress.ResultRefused {
 		return
 	}
-	next := repair{Change: nameOfChange(change), Of: g.failedWrites()}
+	next := repair{Change: nameOfChange(change), Of: g.failedWrites(), Before: g.refusedFiles()}
 	next.With = writesOf(remembered(change)).without(next.Of)
 	g.memory.update(g.dir, func(m *gateMemory) bool {
 		isNew := m.Repair.Change != next.Change
@@ -75,11 +106,22 @@ func (g *waveGate) noteRepairWithoutTurn(s *state) {
 	stored, _ := storedAt(g.Store, slices.Collect(maps.Keys(tried))) // the store fails only when the agent shuts down
 	for path, now := range stored {
 		if now.version.String() != tried[path] {
-			next := repair{Of: g.failedWrites()}
+			next := repair{Of: g.failedWrites(), Before: g.refusedFiles()}
 			g.memory.update(g.dir, func(m *gateMemory) bool { m.Repair = next; return true })
 			return
 		}
 	}
+}
+
+// noteRepairInPlace makes the retries for a repair due once the mirror has its files.
+func (g *waveGate) noteRepairInPlace(s *state) {
+	g.memory.update(g.dir, func(m *gateMemory) bool {
+		arrived := m.Repair.Before != nil && m.Repair.Before.areReplacedIn(s)
+		if arrived {
+			m.Repair.Before = nil
+		}
+		return arrived
+	})
 }
 
 // takeRetry reports whether the mirror is to try its refused change again. It says so once for each repair in another mirror.
@@ -93,7 +135,7 @@ func (g *waveGate) takeRetry() (due bool) {
 	for dir, other := range m.gates {
 		r := &other.Repair
 		hadPart := r.With.overlaps(failed) // it has been tried with that repair
-		if dir != g.dir && r.Of.overlaps(failed) && !hadPart && !slices.Contains(r.Retried, g.dir) {
+		if dir != g.dir && r.Before == nil && r.Of.overlaps(failed) && !hadPart && !slices.Contains(r.Retried, g.dir) {
 			r.Retried, other.Changed, due = slices.Concat(r.Retried, []string{g.dir}), time.Now(), true
 		}
 	}

@@ -1,6 +1,8 @@
 package mirrors
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
+	"syncagent/internal/pause"
 	"syncagent/internal/testkit"
 )
 
@@ -91,6 +94,75 @@ func TestG14_RepairOfOneMirrorRetriesTheOtherOfItsApplication(t *testing.T) {
 					}
 				}
 			}, hostKind{service: name != "delete"})
+		})
+	}
+}
+
+// needRepairedPart has one mirror refuse a bad file, and check slowly. The other one refuses its new file unless the first has its own.
+// With mutual, the probe of the first needs the same of the other. Only the canary fails: later hosts take both parts in any order.
+func (h *simHost) needRepairedPart(keyIsBad, mutual bool) {
+	repaired := func(settings map[string]any) {
+		settings["check"], settings["on_change"], settings["probe"] = []string{"slow"}, []string{"load"}, []string{"probe"}
+		settings["rollback"], settings["hold"] = true, "10s"
+	}
+	dependent := func(settings map[string]any) { settings["on_change"], settings["rollback"] = []string{"depend"}, true }
+	first, other := h.state, h.keys
+	if keyIsBad {
+		first, other = other, first
+		repaired, dependent = dependent, repaired
+	}
+	h.second, h.adjust, h.adjustSecond = true, append(h.adjust, repaired), dependent
+	h.standIn = func(ctx context.Context, args, _ []string) ([]byte, error) {
+		firstIsNew, otherIsNew := strings.Contains(first(), "new"), strings.Contains(other(), "new")
+		fails := false
+		switch args[0] {
+		case "slow":
+			pause.For(ctx, 5*time.Second)
+		case "load":
+			fails = strings.Contains(first(), "bad")
+		case "probe":
+			fails = mutual && firstIsNew && !otherIsNew
+		case "depend":
+			pause.For(ctx, 2*time.Second) // both mirrors get their turn before one refuses
+			fails = otherIsNew && !firstIsNew
+		}
+		if fails && h == h.w.hosts[0] {
+			return nil, errors.New("wrong files")
+		}
+		return nil, nil
+	}
+}
+
+func TestG14_OtherMirrorRetriesOnceTheRepairIsInPlace(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	for name, c := range map[string]struct{ keyIsBad, mutual bool }{
+		"in the agent":                    {keyIsBad: true},
+		"in a service":                    {},
+		"in the agent, needing the other": {keyIsBad: true, mutual: true},
+		"in a service, needing the other": {mutual: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(w *world) {
+				w.hosts = w.hosts[:2]
+				for _, h := range w.hosts {
+					h.needRepairedPart(c.keyIsBad, c.mutual)
+					w.boot(h)
+				}
+				w.settleKeys(nil, keyOp("for", "first"))
+				if c.keyIsBad {
+					w.settleKeys(map[string]string{"site": "new"}, keyOp("for", "bad"))
+					w.settleKeys(nil, keyOp("for", "new"))
+				} else {
+					w.settleKeys(map[string]string{"site": "bad"}, keyOp("for", "new"))
+					w.settleKeys(map[string]string{"site": "new"})
+				}
+				for _, h := range w.hosts {
+					if h.keys() != "for=new" || h.state() != w.state() {
+						w.t.Errorf("after the repair %s, and the key %q", h, h.keys())
+					}
+				}
+			}, hostKind{service: true})
 		})
 	}
 }

@@ -43,9 +43,11 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted())
 
 		// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
-		// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror. No channel signals that, so poll.
+		// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror to be in place.
+		// No channel signals that, so poll.
 		var poll <-chan time.Time
-		if g.memory.get(g.dir).Announced != nil || len(now.refused) > 0 || (one.ownLock != nil && one.ownLock.Grant() != "") {
+		memory := g.memory.get(g.dir)
+		if memory.Announced != nil || memory.Repair.Before != nil || len(now.refused) > 0 || (one.ownLock != nil && one.ownLock.Grant() != "") {
 			poll = time.After(time.Second)
 		}
 		select {
@@ -67,6 +69,7 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 // the other gates of this host, to the other hosts, and to the memory on disk. It is called on the first gate.
 func (g *waveGate) note(s *state) {
 	g.noteRepairWithoutTurn(s)
+	g.noteRepairInPlace(s)
 	g.setMirror(*s)
 	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands, definition: s.definition, include: s.include})
 	g.setLock(s.lockState())
