@@ -2,6 +2,7 @@ package lives
 
 import (
 	"slices"
+	"testing"
 	"time"
 )
 
@@ -181,10 +182,20 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 // replacesPartOf reports whether an application gets some words in place of its part of the write of other words, which it did not run
 // well before a time.
 func (h *history) replacesPartOf(a *app, words, others []*word, until time.Duration) bool {
-	hasBadPart := func(o *word) bool { // its repair may be a removal, which no word shows
-		return slices.ContainsFunc(o.deploy.change.bad(), func(p string) bool { return a.uses(p) && a.notices(o.deploy.change[p]) })
+	repairsBadPart := func(o *word) bool {
+		return slices.ContainsFunc(o.deploy.change.bad(), func(p string) bool { return h.mayRepair(a, words, o.deploy.change[p], until) })
 	}
-	return slices.ContainsFunc(others, hasBadPart) || shareAWrite(h.repairedBy(a, words, until), others)
+	return slices.ContainsFunc(others, repairsBadPart) || shareAWrite(h.repairedBy(a, words, until), others)
+}
+
+// mayRepair reports whether the words that an application gets at a time belong to the change that takes it past a bad word. The repair
+// itself may be a removal, which no word shows. Values with a TTL pass a stopped write, and so are no part of it.
+func (h *history) mayRepair(a *app, words []*word, bad *word, until time.Duration) bool {
+	isOfChange := func(w *word) bool { return w.deploy != nil && w.deploy.began >= bad.deploy.began && w.expires == 0 }
+	last := lastRun(those(h.book.all(), func(r appRun) bool { return r.at < until }), a, restartCommand)
+	wasRepaired := last.passed() && !last.has(bad) && slices.ContainsFunc(those(h.words, isOfChange), last.has)
+	movesOn := h.replacedAt(bad) <= until || slices.ContainsFunc(words, isOfChange)
+	return a.uses(bad.path) && a.notices(bad) && !wasRepaired && movesOn
 }
 
 // repairedBy returns the words in whose place an application gets some others, and which it did not run well before a time.
@@ -222,5 +233,24 @@ func (h *history) wasForced(a *app, from, until time.Duration) bool {
 func (h *history) lostLease(a *app, last appRun, until time.Duration) bool {
 	return !a.isTemplate() && slices.ContainsFunc(h.words, func(w *word) bool {
 		return w.expires > 0 && a.uses(w.path) && (last.at <= w.expires+tick || last.has(w)) && w.expires <= until+tick
+	})
+}
+
+func TestG17_JudgeCountsOnlyTheRepairAsPartOfABadWrite(t *testing.T) {
+	p := programOf("mirror of the role's files", "", "lock rollback")
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
+		a := h.apps()[0]
+		write := func(change string) (words []*word) {
+			h.write(change, 30*time.Second)
+			d := h.deploys[len(h.deploys)-1]
+			return those(h.words, func(w *word) bool { return w.deploy == d })
+		}
+		rest := those(write("certs/cert web/conf=crash"), func(w *word) bool { return !a.uses(w.path) })
+		for i, isRepair := range []bool{true, false} {
+			words := write("web/conf")
+			if h.replacesPartOf(a, words, rest, lastRun(h.book.all(), a, restartCommand).at) != isRepair {
+				h.breach("the lock", "write %d after the bad one counts as its repair: %t", i+1, !isRepair)
+			}
+		}
 	})
 }
