@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -96,9 +97,17 @@ func (b *bench) path(rel string) string { return filepath.Join(b.dir, rel) }
 
 func (b *bench) write(rel, text string) {
 	b.t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(b.path(rel)), 0o755), os.WriteFile(b.path(rel), []byte(text), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(b.path(rel)), 0o755), writeClosed(b.path(rel), []byte(text), 0o644)); err != nil {
 		b.t.Fatal(err)
 	}
+}
+
+// writeClosed is os.WriteFile, except that the file is surely closed afterwards. A child that another test starts meanwhile would keep
+// it open until it has loaded its program, and a mirror holds open files back.
+func writeClosed(name string, data []byte, mode fs.FileMode) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(name, data, mode)
 }
 
 // files reads what is in the root; directories that are empty are listed with a slash at the end.

@@ -342,7 +342,7 @@ func TestPullRevertsALinkInPlaceOfAFile(t *testing.T) {
 
 // publishLikeTar publishes half a file with a private mode, and then the whole one with a public mode.
 func (b *bench) publishLikeTar(rel string) {
-	must(b.t, os.WriteFile(b.path(rel), []byte("half"), 0o600))
+	must(b.t, writeClosed(b.path(rel), []byte("half"), 0o600))
 	b.push()
 	b.write(rel, "whole")
 	must(b.t, os.Chmod(b.path(rel), 0o644))

@@ -297,7 +297,7 @@ func TestChmodThatIsPublishedGetsNoNote(t *testing.T) {
 	inPublishingModes(t, func(t *testing.T, b *bench) {
 		b.opt.PreserveMode = true
 		earlier := time.Now().Add(-time.Minute)
-		must(t, os.WriteFile(b.path("page"), []byte("whole"), 0o600), os.Chtimes(b.path("page"), earlier, earlier))
+		must(t, writeClosed(b.path("page"), []byte("whole"), 0o600), os.Chtimes(b.path("page"), earlier, earlier))
 		b.push()
 		must(t, os.Chmod(b.path("page"), 0o644))
 		if notes := b.notesOfPush(); notes != "" {
