@@ -116,7 +116,8 @@ type evidence struct {
 	harm       string        // the fault of a mirror whose service may be down because of an earlier part of the change
 	wasDown    bool          // the service of a mirror was down before any part of it
 	busy       bool          // see inquiry.isBusy
-	tries      time.Duration // see state.triesFor; the longest of all mirrors
+	soaks      bool          // a mirror has passed a part of the change, and its hold is not over
+	tries      time.Duration // see state.triesFor; the longest of all mirrors, with the hold
 	blocker    wave.Blocker
 	healthy    time.Time // since when all that are healthy have been
 	hosts      int
@@ -130,10 +131,12 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 		e.add(&mirrors[i])
 	}
 	a := wave.Answer{Kind: wave.NotParticipating}
+	// A host that said it waits would let an earlier one take the part that is still in its hold. But it must pass on a refusal.
+	triesPart := e.busy || (e.soaks && !e.blocker.Refused && e.earlier.Path == "")
 	switch {
 	case e.refuser != nil:
 		a = e.refusal
-	case e.busy && (e.seen[behind] || e.seen[queued]):
+	case triesPart && (e.seen[behind] || e.seen[queued]):
 		a.Kind, a.For = wave.Tries, e.tries
 	case e.seen[behind]:
 		a.Kind = wave.Waits
@@ -453,8 +456,13 @@ func blockerFor(o wave.Blocker, part, rest []mirror.Planned) wave.Blocker {
 
 // addPass notes since when a version has run without an error.
 func (e *evidence) addPass(v progress.Verdict, g *gateState) {
-	if since := g.healthySince(v, e.now); since.After(e.healthy) {
+	since := g.healthySince(v, e.now)
+	if since.After(e.healthy) {
 		e.healthy = since
+	}
+	if soaked := e.now.Sub(since); soaked < g.hold() {
+		e.soaks = true
+		e.tries = max(e.tries, min(soaked, time.Minute)) // see triesFor
 	}
 	e.hosts = max(e.hosts, g.Hosts)
 }
