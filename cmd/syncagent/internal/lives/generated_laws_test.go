@@ -206,13 +206,15 @@ func (h *history) rewriteIfBlamed() {
 		if !recoveredInRollback(own, tried) {
 			continue
 		}
-		if h.blamers[a] > h.opened && h.isDisturbed(own[tried]) {
+		written := those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName })
+		rewriteIsNoCure := h.blamers[a] > h.opened || len(written) == 0 // nothing is written when a rollout goes back
+		if rewriteIsNoCure && h.isDisturbed(own[tried]) {
 			h.excuse(shortHold)
 			h.overruled = h.book.now()
 			h.confirm(a)
 			continue
 		}
-		for _, p := range those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName }) {
+		for _, p := range written {
 			change[p], h.blamers[a] = h.newWord(p), h.book.now()
 		}
 	}
@@ -229,7 +231,11 @@ func recoveredInRollback(runs []appRun, i int) bool {
 	if i < 0 || i+1 == len(runs) {
 		return false
 	}
-	wasRetry := i > 0 && runs[i-1].blameless && slices.Equal(runs[i-1].words, runs[i].words) // it ended too late for the verdict
+	retry := i
+	if i > 0 && runs[i].result == tooEarly && runs[i-1].command == restartCommand {
+		retry--
+	}
+	wasRetry := retry > 0 && runs[retry-1].blameless && slices.Equal(runs[retry-1].words, runs[i].words) // it ended too late for the verdict
 	if !runs[i].blameless && !wasRetry {
 		return false
 	}
