@@ -97,7 +97,11 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		p.addRegistrations(group)
 	}
 	if run.Policy != nil {
-		p.Rules = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Rules, p.rulesForTrial()))))
+		present, err := env.Policy(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p.Rules = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Rules, p.rulesForServices(present)))))
 	}
 	if newPolicy {
 		p.Stranded = c.strandedFacts()
@@ -105,13 +109,15 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 	return p, nil
 }
 
-// rulesForTrial returns the rules without which hosts would refuse the entries that the file adds or changes.
-func (p *Plan) rulesForTrial() (rules []string) {
+// rulesForServices returns the rules without which hosts would refuse the entries that the file adds or changes, or could not run
+// the others once the present policy is replaced.
+func (p *Plan) rulesForServices(present *cli.Policy) (rules []string) {
 	c := p.compared
-	follows := func(h services.Host) bool { return !c.running.apart[h.Key.String()] }
+	excused := excusedLacks(present, &c.file)
 	for _, l := range lacksOf(c.policy, &c.file) {
 		tried := slices.ContainsFunc(p.Changes, func(e Change) bool { return e.Group == l.group && e.Service == l.service })
-		if tried && slices.ContainsFunc(l.hosts, follows) {
+		counts := func(h services.Host) bool { return !c.running.apart[h.Key.String()] && (tried || !excused(l.need, h)) }
+		if slices.ContainsFunc(l.hosts, counts) {
 			rules = append(rules, l.ruleFor(l.group))
 		}
 	}

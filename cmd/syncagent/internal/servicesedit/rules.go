@@ -134,6 +134,24 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 	return all
 }
 
+// excusedLacks returns a test for the lacks that must not stop a new policy: the host has that lack under the present policy too, or it
+// leaves a group, whose rights it is meant to lose. The test takes a host as the new policy has it.
+func excusedLacks(present *cli.Policy, file *services.File) func(need, services.Host) bool {
+	lacking, groups := map[record.PublicKey][]need{}, map[record.PublicKey][]string{}
+	for _, l := range lacksOf(present, file) {
+		for _, h := range l.hosts {
+			lacking[h.Key] = append(lacking[h.Key], l.need)
+		}
+	}
+	for _, h := range services.HostsOf(present) {
+		groups[h.Key] = h.Groups
+	}
+	return func(n need, h services.Host) bool {
+		leaves := slices.ContainsFunc(groups[h.Key], func(group string) bool { return !slices.Contains(h.Groups, group) })
+		return leaves || slices.Contains(lacking[h.Key], n)
+	}
+}
+
 // warnOfRights names the services that lack a right, and returns the rules that are missing.
 func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules []string) {
 	for _, l := range lacksOf(policy, file) {
