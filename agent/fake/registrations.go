@@ -2,6 +2,7 @@ package fake
 
 import (
 	"context"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 )
@@ -28,3 +29,6 @@ func (NoRegistrations) Resume(context.Context, []string) error { return nil }
 
 // Shutdown does nothing.
 func (NoRegistrations) Shutdown(context.Context) error { return nil }
+
+// AwaitResume returns at once.
+func (NoRegistrations) AwaitResume(context.Context, string, time.Duration, bool) bool { return false }

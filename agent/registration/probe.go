@@ -37,7 +37,9 @@ func Probe(ctx context.Context, e *spec.Registration) (output []byte, err error)
 type Probers struct {
 	// Beat is Registry.Beat, or a call of it.
 	Beat func(ctx context.Context, name, failure string) (renewed bool)
-	Log  *slog.Logger
+	// AwaitResume is Registry.AwaitResume, or a call of it. It returns false early if that call fails.
+	AwaitResume func(ctx context.Context, name string, limit time.Duration) (resumed bool)
+	Log         *slog.Logger
 
 	running []prober
 }
@@ -94,10 +96,21 @@ func (p *Probers) run(ctx context.Context, e *spec.Registration) {
 		if p.Beat(ctx, e.Title(), failure) {
 			rest = e.Interval()
 		}
-		if !pause.For(ctx, rest) {
+		if !p.rest(ctx, e.Title(), rest) {
 			return
 		}
 	}
+}
+
+// rest returns after d, or as soon as the entry is resumed. It returns false if ctx ends.
+func (p *Probers) rest(ctx context.Context, name string, d time.Duration) bool {
+	for end := time.Now().Add(d); ctx.Err() == nil && time.Now().Before(end); {
+		if p.AwaitResume(ctx, name, time.Until(end)) {
+			break
+		}
+		pause.For(ctx, min(retryInterval, time.Until(end))) // if time is left, the agent is down
+	}
+	return ctx.Err() == nil
 }
 
 // Has reports whether a list has an entry with the same settings.

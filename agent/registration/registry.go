@@ -46,6 +46,7 @@ type Registry struct {
 	declared *acl.Policy    // that of the last Declare, or else the first one since the start
 	settled  []value        // as of the last look
 	beats    map[entry]beat // the last one of each heartbeat
+	resumes  chan struct{}  // each Resume closes and replaces it
 	stopping bool           // the host shuts down, so heartbeats are withdrawn
 	left     bool           // the host leaves the network, so all are
 }
@@ -55,6 +56,7 @@ type beat struct {
 	at      time.Time // before the first one: when the entry came
 	renewed bool
 	failure string
+	resumed bool // a pause has ended since, and AwaitResume has not reported that
 }
 
 // New returns a Registry with the entries of a configuration.
@@ -63,7 +65,7 @@ func New(configured []spec.Registration, o Options) *Registry {
 	if err != nil {
 		o.Log.Warn("the record of the registrations is lost: pauses end, and values of removed entries stay", "error", err)
 	}
-	r := &Registry{o: o, changed: pause.NewSignal(), state: s, declared: o.Store.Policy(), beats: map[entry]beat{}}
+	r := &Registry{o: o, changed: pause.NewSignal(), state: s, declared: o.Store.Policy(), beats: map[entry]beat{}, resumes: make(chan struct{})}
 	r.configured.Store(&configured)
 	r.status.Store(new([]*apiv1.Registration))
 	return r
@@ -77,7 +79,13 @@ func (r *Registry) Configure(entries []spec.Registration) {
 
 // Run keeps the values, and probes the entries of the configuration, until ctx ends. It deletes nothing then: the agent may only restart.
 func (r *Registry) Run(ctx context.Context) error {
-	probers := Probers{Log: r.o.Log, Beat: func(ctx context.Context, name, failure string) bool { return r.Beat(ctx, name, failure, false) }}
+	probers := Probers{
+		Beat: func(ctx context.Context, name, failure string) bool { return r.Beat(ctx, name, failure, false) },
+		AwaitResume: func(ctx context.Context, name string, limit time.Duration) bool {
+			return r.AwaitResume(ctx, name, limit, false)
+		},
+		Log: r.o.Log,
+	}
 	defer probers.Stop()
 	for {
 		configured := *r.configured.Load() // first, so that no probe is newer than the look
@@ -131,7 +139,7 @@ func (r *Registry) Declare(ctx context.Context, messages []*apiv1.RegistrationEn
 func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool) (renewed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.settled, func(v value) bool { return v.Name == name && v.ofGroups == ofGroups && v.TTL > 0 })
+	i := r.heartbeat(name, ofGroups)
 	if i < 0 {
 		return false
 	}
@@ -153,6 +161,40 @@ func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool
 	return now.renewed
 }
 
+// heartbeat returns the index of a heartbeat in r.settled, or -1.
+func (r *Registry) heartbeat(name string, ofGroups bool) int {
+	return slices.IndexFunc(r.settled, func(v value) bool { return v.Name == name && v.ofGroups == ofGroups && v.TTL > 0 })
+}
+
+// AwaitResume returns true as soon as the pause of a heartbeat has ended since its last Beat, and false after limit or when ctx ends.
+func (r *Registry) AwaitResume(ctx context.Context, name string, limit time.Duration, ofGroups bool) bool {
+	for over := time.After(limit); ; {
+		resumed, next := r.takeResume(name, ofGroups)
+		if resumed {
+			return true
+		}
+		select {
+		case <-next:
+		case <-over:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// takeResume reports each end of a pause once. If there is none, the next Resume closes next.
+func (r *Registry) takeResume(name string, ofGroups bool) (resumed bool, next <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := r.heartbeat(name, ofGroups)
+	if i < 0 || !r.beats[r.settled[i].entry].resumed {
+		return false, r.resumes
+	}
+	r.beats[r.settled[i].entry] = beat{at: time.Now()}
+	return true, nil
+}
+
 // Pause deletes the values of the named entries, and keeps them away until Resume. No name means all.
 func (r *Registry) Pause(ctx context.Context, names []string) error {
 	r.mu.Lock()
@@ -165,7 +207,7 @@ func (r *Registry) Pause(ctx context.Context, names []string) error {
 	return r.settle(ctx)
 }
 
-// Resume ends the pause of the named entries. A fact is written at once, and a heartbeat when its probe passes.
+// Resume ends the pause of the named entries. A fact is written at once. A heartbeat is probed at once, and written if that passes.
 func (r *Registry) Resume(ctx context.Context, names []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,6 +217,13 @@ func (r *Registry) Resume(ctx context.Context, names []string) error {
 	}
 	r.stopping = false
 	r.state.Paused = slices.DeleteFunc(r.state.Paused, func(e entry) bool { return slices.ContainsFunc(chosen, e.continues) })
+	for _, v := range r.settled {
+		if v.withdrawn && v.TTL > 0 && !r.state.isPaused(v.entry) {
+			r.beats[v.entry] = beat{at: time.Now(), resumed: true}
+		}
+	}
+	close(r.resumes)
+	r.resumes = make(chan struct{})
 	return r.settle(ctx)
 }
 

@@ -51,7 +51,7 @@ func (s *Server) services() map[string]http.Handler {
 	add(apiv1connect.NewAgentHandler(s.service, own))
 	add(apiv1connect.NewMembershipHandler(s.service, own))
 	add(apiv1connect.NewMirrorsHandler(s.service, own))
-	add(apiv1connect.NewRegistrationsHandler(registrations{s.service.Registrations}, own))
+	add(apiv1connect.NewRegistrationsHandler(registrations{s.service.Registrations, s.stop}, own))
 	add(apiv1connect.NewStorageHandler(s.service, own))
 	add(apiv1connect.NewWorkHandler(s.service, own))
 	add(apiv1connect.NewFleetHandler(s.service, own))

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -16,13 +17,17 @@ type Registry interface {
 	Status() []*apiv1.Registration
 	Declare(ctx context.Context, entries []*apiv1.RegistrationEntry, dryRun bool) ([]*apiv1.Registration, error)
 	Beat(ctx context.Context, name, failure string, ofGroups bool) (renewed bool)
+	AwaitResume(ctx context.Context, name string, limit time.Duration, ofGroups bool) (resumed bool)
 	Pause(ctx context.Context, names []string) error
 	Resume(ctx context.Context, names []string) error
 	Shutdown(ctx context.Context) error
 }
 
 // registrations serves the calls of that name.
-type registrations struct{ registry Registry }
+type registrations struct {
+	registry Registry
+	stop     context.Context // ends when the agent stops
+}
 
 // checkFollower refuses a caller that could get around its own limits, since the agent writes registrations with all its rights.
 func checkFollower(ctx context.Context) error {
@@ -45,6 +50,17 @@ func (s registrations) Beat(ctx context.Context, r *connect.Request[apiv1.BeatRe
 		return nil, err
 	}
 	return kv.Respond(&apiv1.BeatResponse{Renewed: s.registry.Beat(ctx, r.Msg.GetName(), printable.Only(r.Msg.GetFailure()), true)}, nil)
+}
+
+func (s registrations) AwaitResume(ctx context.Context, r *connect.Request[apiv1.AwaitResumeRequest]) (*connect.Response[apiv1.AwaitResumeResponse], error) {
+	if err := checkFollower(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.stop, cancel)() // a waiting call would delay the stop
+	resumed := s.registry.AwaitResume(ctx, r.Msg.GetName(), r.Msg.GetTimeout().AsDuration(), true)
+	return kv.Respond(&apiv1.AwaitResumeResponse{Resumed: resumed}, nil)
 }
 
 func (s registrations) Pause(ctx context.Context, r *connect.Request[apiv1.PauseRequest]) (*connect.Response[apiv1.RegistrationsResponse], error) {

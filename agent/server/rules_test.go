@@ -117,18 +117,19 @@ var expected = map[string]struct{ in, sent string }{
 	"/syncagent.v1.Agent/Backup":         {"auditor owner", `{}`},
 	"/syncagent.v1.Agent/Compare":        {"auditor owner", `{}`},
 
-	"/syncagent.v1.Fleet/Hosts":           {anyCaller, `{"timeout":"0.01s"}`},
-	"/syncagent.v1.Membership/Leave":      {"control owner", `{"timeout":"0.01s"}`},
-	"/syncagent.v1.Registrations/Declare": {"owner", `{}`},
-	"/syncagent.v1.Registrations/Beat":    {"owner", `{}`},
-	"/syncagent.v1.Registrations/Pause":   {"control owner", `{}`},
-	"/syncagent.v1.Registrations/Resume":  {"control owner", `{}`},
-	"/syncagent.v1.Fleet/Waiting":         {"control owner person", `{}`},
-	"/syncagent.v1.Policy/Show":           {"control owner person", `{}`},
-	"/syncagent.v1.Policy/Apply":          {"control owner person", `{}`}, // the signature of an admin is judged
-	"/syncagent.v1.Policy/Log":            {"control owner person", `{}`},
-	"/syncagent.v1.Policy/Preview":        {"auditor owner", `{}`},
-	"/syncagent.v1.Policy/Written":        {"auditor owner", `{}`},
+	"/syncagent.v1.Fleet/Hosts":               {anyCaller, `{"timeout":"0.01s"}`},
+	"/syncagent.v1.Membership/Leave":          {"control owner", `{"timeout":"0.01s"}`},
+	"/syncagent.v1.Registrations/Declare":     {"owner", `{}`},
+	"/syncagent.v1.Registrations/Beat":        {"owner", `{}`},
+	"/syncagent.v1.Registrations/AwaitResume": {"owner", `{}`},
+	"/syncagent.v1.Registrations/Pause":       {"control owner", `{}`},
+	"/syncagent.v1.Registrations/Resume":      {"control owner", `{}`},
+	"/syncagent.v1.Fleet/Waiting":             {"control owner person", `{}`},
+	"/syncagent.v1.Policy/Show":               {"control owner person", `{}`},
+	"/syncagent.v1.Policy/Apply":              {"control owner person", `{}`}, // the signature of an admin is judged
+	"/syncagent.v1.Policy/Log":                {"control owner person", `{}`},
+	"/syncagent.v1.Policy/Preview":            {"auditor owner", `{}`},
+	"/syncagent.v1.Policy/Written":            {"auditor owner", `{}`},
 
 	"/syncagent.v1.Erasures/Plan":    {readers, `{"path":"/conf/a"}`},
 	"/syncagent.v1.Erasures/Publish": {"control owner person", `{}`}, // the signature of an admin is judged

@@ -10,6 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/registration"
 	"syncagent/internal/pause"
@@ -152,6 +155,20 @@ func beat(ctx context.Context, env *Env, name, failure string) (renewed bool) {
 	return answer.GetRenewed()
 }
 
+// awaitResume reports whether the pause of a heartbeat has ended within limit.
+func awaitResume(ctx context.Context, env *Env, name string, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit+shortTimeout)
+	defer cancel()
+	answer, err := env.Agent.Registrations.AwaitResume(ctx, connect.NewRequest(&apiv1.AwaitResumeRequest{Name: name, Timeout: durationpb.New(limit)}))
+	return err == nil && answer.Msg.GetResumed()
+}
+
 func newProbers(env *Env, log *slog.Logger) *registration.Probers {
-	return &registration.Probers{Log: log, Beat: func(ctx context.Context, name, failure string) bool { return beat(ctx, env, name, failure) }}
+	return &registration.Probers{
+		Beat: func(ctx context.Context, name, failure string) bool { return beat(ctx, env, name, failure) },
+		AwaitResume: func(ctx context.Context, name string, limit time.Duration) bool {
+			return awaitResume(ctx, env, name, limit)
+		},
+		Log: log,
+	}
 }

@@ -860,7 +860,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142, 0}
 }
 
 type LockRequest_Need int32
@@ -916,7 +916,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -8585,6 +8585,104 @@ func (x *BeatResponse) GetRenewed() bool {
 	return false
 }
 
+type AwaitResumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Absent: it returns at once.
+	Timeout       *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitResumeRequest) Reset() {
+	*x = AwaitResumeRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitResumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitResumeRequest) ProtoMessage() {}
+
+func (x *AwaitResumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitResumeRequest.ProtoReflect.Descriptor instead.
+func (*AwaitResumeRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *AwaitResumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AwaitResumeRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+type AwaitResumeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its probe is due now.
+	Resumed       bool `protobuf:"varint,1,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitResumeResponse) Reset() {
+	*x = AwaitResumeResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitResumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitResumeResponse) ProtoMessage() {}
+
+func (x *AwaitResumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitResumeResponse.ProtoReflect.Descriptor instead.
+func (*AwaitResumeResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *AwaitResumeResponse) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
+}
+
 type PauseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty: all.
@@ -8597,7 +8695,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8609,7 +8707,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8622,7 +8720,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PauseRequest) GetNames() []string {
@@ -8649,7 +8747,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8661,7 +8759,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8674,7 +8772,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ResumeRequest) GetNames() []string {
@@ -8696,7 +8794,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8708,7 +8806,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8721,7 +8819,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -8747,7 +8845,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8759,7 +8857,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8772,7 +8870,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -8794,7 +8892,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8806,7 +8904,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8819,7 +8917,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -8850,7 +8948,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8862,7 +8960,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8875,7 +8973,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -8910,7 +9008,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8922,7 +9020,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8935,7 +9033,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -8975,7 +9073,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8987,7 +9085,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9000,7 +9098,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -9080,7 +9178,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9092,7 +9190,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9105,7 +9203,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -9163,7 +9261,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9175,7 +9273,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9188,7 +9286,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -9243,7 +9341,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9255,7 +9353,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9268,7 +9366,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -9303,7 +9401,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9315,7 +9413,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9328,7 +9426,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -9357,7 +9455,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9369,7 +9467,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9382,7 +9480,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -9411,7 +9509,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9423,7 +9521,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9436,7 +9534,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -9462,7 +9560,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9474,7 +9572,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9487,7 +9585,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -9527,7 +9625,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9539,7 +9637,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9552,7 +9650,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Host) GetName() string {
@@ -9710,7 +9808,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9722,7 +9820,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9735,7 +9833,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -9960,7 +10058,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9972,7 +10070,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9985,7 +10083,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *LockWait) GetPrefix() string {
@@ -10019,7 +10117,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10031,7 +10129,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10044,7 +10142,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -10124,7 +10222,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10136,7 +10234,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10149,7 +10247,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -10311,7 +10409,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10323,7 +10421,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10336,7 +10434,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -10391,7 +10489,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10403,7 +10501,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10416,7 +10514,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -10467,7 +10565,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10479,7 +10577,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10492,7 +10590,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -10557,7 +10655,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10569,7 +10667,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10582,7 +10680,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -10613,7 +10711,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10625,7 +10723,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10638,7 +10736,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -10673,7 +10771,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10685,7 +10783,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10698,7 +10796,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -10727,7 +10825,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10739,7 +10837,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10752,7 +10850,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -10796,7 +10894,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10808,7 +10906,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10821,7 +10919,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -10904,7 +11002,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10916,7 +11014,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10929,7 +11027,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -10947,7 +11045,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10959,7 +11057,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10972,7 +11070,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 type OrdersRequest struct {
@@ -10983,7 +11081,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10995,7 +11093,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11008,7 +11106,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 // OrdersResponse is one order.
@@ -11028,7 +11126,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11040,7 +11138,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11053,7 +11151,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -11102,7 +11200,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11114,7 +11212,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11127,7 +11225,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -11160,7 +11258,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11172,7 +11270,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11185,7 +11283,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -11229,7 +11327,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11241,7 +11339,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11254,7 +11352,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -11298,7 +11396,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11310,7 +11408,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11323,7 +11421,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -11355,7 +11453,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11367,7 +11465,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11380,7 +11478,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -11417,7 +11515,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11429,7 +11527,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11442,7 +11540,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -11479,7 +11577,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11491,7 +11589,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11504,7 +11602,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -11534,7 +11632,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11546,7 +11644,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11559,7 +11657,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -11615,7 +11713,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11627,7 +11725,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11640,7 +11738,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -11793,7 +11891,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11805,7 +11903,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11818,7 +11916,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -11928,7 +12026,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11940,7 +12038,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11953,7 +12051,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -12129,7 +12227,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12141,7 +12239,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12154,7 +12252,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -12217,7 +12315,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12229,7 +12327,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12242,7 +12340,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -12389,7 +12487,7 @@ type WavePace struct {
 
 func (x *WavePace) Reset() {
 	*x = WavePace{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12401,7 +12499,7 @@ func (x *WavePace) String() string {
 func (*WavePace) ProtoMessage() {}
 
 func (x *WavePace) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12414,7 +12512,7 @@ func (x *WavePace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
 func (*WavePace) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *WavePace) GetWaves() []string {
@@ -12443,7 +12541,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12455,7 +12553,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12468,7 +12566,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -12503,7 +12601,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12515,7 +12613,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12528,7 +12626,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -12580,7 +12678,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12592,7 +12690,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12605,7 +12703,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -12670,7 +12768,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12682,7 +12780,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12695,7 +12793,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -12727,7 +12825,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12739,7 +12837,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12752,7 +12850,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -12799,7 +12897,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12811,7 +12909,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12824,7 +12922,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -12872,7 +12970,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12884,7 +12982,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12897,7 +12995,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -12930,7 +13028,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12942,7 +13040,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12955,7 +13053,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Conflict) GetPath() string {
@@ -13031,7 +13129,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13043,7 +13141,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13056,7 +13154,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -13112,7 +13210,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13124,7 +13222,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13137,7 +13235,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -13194,7 +13292,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13206,7 +13304,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13219,7 +13317,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -13298,7 +13396,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13310,7 +13408,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13323,7 +13421,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -13445,7 +13543,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13457,7 +13555,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13470,7 +13568,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -13536,7 +13634,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13548,7 +13646,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13561,7 +13659,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -13601,7 +13699,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13613,7 +13711,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13626,7 +13724,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -13670,7 +13768,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13682,7 +13780,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13695,7 +13793,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -13742,7 +13840,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13754,7 +13852,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13767,7 +13865,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -13855,7 +13953,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13867,7 +13965,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13880,7 +13978,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -13950,7 +14048,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13962,7 +14060,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13975,7 +14073,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -14105,7 +14203,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14117,7 +14215,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14130,7 +14228,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
 }
 
 type WaitingResponse struct {
@@ -14143,7 +14241,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14155,7 +14253,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14168,7 +14266,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -14193,7 +14291,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14205,7 +14303,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14218,7 +14316,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -14259,7 +14357,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14271,7 +14369,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14318,7 +14416,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14330,7 +14428,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14421,7 +14519,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14433,7 +14531,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14566,7 +14664,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14578,7 +14676,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14591,7 +14689,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -14629,7 +14727,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14641,7 +14739,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14654,7 +14752,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -15408,7 +15506,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"(\n" +
 	"\fBeatResponse\x12\x18\n" +
-	"\arenewed\x18\x01 \x01(\bR\arenewed\"@\n" +
+	"\arenewed\x18\x01 \x01(\bR\arenewed\"]\n" +
+	"\x12AwaitResumeRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
+	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"/\n" +
+	"\x13AwaitResumeResponse\x12\x18\n" +
+	"\aresumed\x18\x01 \x01(\bR\aresumed\"@\n" +
 	"\fPauseRequest\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
 	"\bshutdown\x18\x02 \x01(\bR\bshutdown\"%\n" +
@@ -16004,10 +16107,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bProgress\x12\x1d.syncagent.v1.ProgressRequest\x1a\x1e.syncagent.v1.ProgressResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x012\xa5\x01\n" +
 	"\x05Fleet\x12J\n" +
 	"\x05Hosts\x12\x1a.syncagent.v1.HostsRequest\x1a\x1b.syncagent.v1.HostsResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x01\x12P\n" +
-	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012\xda\x02\n" +
+	"\aWaiting\x12\x1c.syncagent.v1.WaitingRequest\x1a\x1d.syncagent.v1.WaitingResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012\xb8\x03\n" +
 	"\rRegistrations\x12V\n" +
 	"\aDeclare\x12\x1c.syncagent.v1.DeclareRequest\x1a#.syncagent.v1.RegistrationsResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12G\n" +
-	"\x04Beat\x12\x19.syncagent.v1.BeatRequest\x1a\x1a.syncagent.v1.BeatResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12R\n" +
+	"\x04Beat\x12\x19.syncagent.v1.BeatRequest\x1a\x1a.syncagent.v1.BeatResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12\\\n" +
+	"\vAwaitResume\x12 .syncagent.v1.AwaitResumeRequest\x1a!.syncagent.v1.AwaitResumeResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12R\n" +
 	"\x05Pause\x12\x1a.syncagent.v1.PauseRequest\x1a#.syncagent.v1.RegistrationsResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x01\x12T\n" +
 	"\x06Resume\x12\x1b.syncagent.v1.ResumeRequest\x1a#.syncagent.v1.RegistrationsResponse\"\b\xa2\xbb\x18\x04\b\x03\x10\x012X\n" +
 	"\n" +
@@ -16039,7 +16143,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 175)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 177)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -16156,104 +16260,106 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*RegistrationsResponse)(nil),      // 112: syncagent.v1.RegistrationsResponse
 	(*BeatRequest)(nil),                // 113: syncagent.v1.BeatRequest
 	(*BeatResponse)(nil),               // 114: syncagent.v1.BeatResponse
-	(*PauseRequest)(nil),               // 115: syncagent.v1.PauseRequest
-	(*ResumeRequest)(nil),              // 116: syncagent.v1.ResumeRequest
-	(*WrittenRequest)(nil),             // 117: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 118: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 119: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 120: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 121: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 122: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 123: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 124: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 125: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 126: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 127: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 128: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 129: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 130: syncagent.v1.Host
-	(*HostReport)(nil),                 // 131: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 132: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 133: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 134: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 135: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 136: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 137: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 138: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 139: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 140: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 141: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 142: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 143: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 144: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 145: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 146: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 147: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 148: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 149: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 150: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 151: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 152: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 153: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 154: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 155: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 156: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 157: syncagent.v1.ReportMirrorRequest
-	(*HeldFiles)(nil),                  // 158: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 159: syncagent.v1.MirrorState
-	(*WavePace)(nil),                   // 160: syncagent.v1.WavePace
-	(*MirrorFault)(nil),                // 161: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 162: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 163: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 164: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 165: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 166: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 167: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 168: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 169: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 170: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 171: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 172: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 173: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 174: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 175: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 176: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 177: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 178: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 179: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 180: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 181: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 182: syncagent.v1.WaitingHost
-	nil,                                // 183: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 184: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 185: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 186: syncagent.v1.KnownResponse.Answer
-	nil,                                // 187: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 188: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 189: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 190: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 191: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 192: google.protobuf.MethodOptions
+	(*AwaitResumeRequest)(nil),         // 115: syncagent.v1.AwaitResumeRequest
+	(*AwaitResumeResponse)(nil),        // 116: syncagent.v1.AwaitResumeResponse
+	(*PauseRequest)(nil),               // 117: syncagent.v1.PauseRequest
+	(*ResumeRequest)(nil),              // 118: syncagent.v1.ResumeRequest
+	(*WrittenRequest)(nil),             // 119: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 120: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 121: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 122: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 123: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 124: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 125: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 126: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 127: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 128: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 129: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 130: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 131: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 132: syncagent.v1.Host
+	(*HostReport)(nil),                 // 133: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 134: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 135: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 136: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 137: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 138: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 139: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 140: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 141: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 142: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 143: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 144: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 145: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 146: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 147: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 148: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 149: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 150: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 151: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 152: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 153: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 154: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 155: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 156: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 157: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 158: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 159: syncagent.v1.ReportMirrorRequest
+	(*HeldFiles)(nil),                  // 160: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 161: syncagent.v1.MirrorState
+	(*WavePace)(nil),                   // 162: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 163: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 164: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 165: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 166: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 167: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 168: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 169: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 170: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 171: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 172: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 173: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 174: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 175: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 176: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 177: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 178: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 179: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 180: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 181: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 182: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 183: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 184: syncagent.v1.WaitingHost
+	nil,                                // 185: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 186: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 187: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 188: syncagent.v1.KnownResponse.Answer
+	nil,                                // 189: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 190: syncagent.v1.ErasureAnswer.Obstacle
+	(*HeldFiles_Service)(nil),          // 191: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 192: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 193: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 194: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	190, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	190, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	190, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	191, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	192, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	192, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	192, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	193, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	20,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	24,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	120, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	122, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	183, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	184, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	185, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	186, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	191, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	185, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	186, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	187, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	188, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	193, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -16261,9 +16367,9 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
 	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	191, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	193, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	125, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	127, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
 	10,  // 29: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
 	42,  // 30: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
@@ -16282,23 +16388,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
 	109, // 45: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	190, // 46: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	192, // 46: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	55,  // 47: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	190, // 48: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	192, // 48: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	64,  // 49: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	11,  // 50: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	62,  // 51: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 52: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	75,  // 53: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	191, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	190, // 55: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	193, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	192, // 55: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	91,  // 56: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	94,  // 57: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	92,  // 58: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	93,  // 59: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	99,  // 60: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	94,  // 61: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	190, // 62: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	192, // 62: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	108, // 63: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	107, // 64: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	103, // 65: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -16312,208 +16418,211 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	16,  // 73: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
 	110, // 74: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
 	109, // 75: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	190, // 76: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	119, // 77: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	16,  // 78: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	123, // 79: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 80: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 81: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	17,  // 82: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	41,  // 83: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	125, // 84: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	16,  // 85: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	191, // 86: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	130, // 87: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 88: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	131, // 89: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 90: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	190, // 91: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	61,  // 92: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	182, // 93: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	155, // 94: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	154, // 95: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	133, // 96: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	187, // 97: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	152, // 98: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	132, // 99: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	40,  // 100: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	190, // 101: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	170, // 102: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	153, // 103: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	151, // 104: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	135, // 105: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	170, // 106: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	137, // 107: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	138, // 108: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	156, // 109: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	139, // 110: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	142, // 111: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	16,  // 112: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	151, // 113: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	149, // 114: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	150, // 115: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	188, // 116: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	13,  // 117: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	156, // 118: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	170, // 119: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	139, // 120: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	136, // 121: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	34,  // 122: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	32,  // 123: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	63,  // 124: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	65,  // 125: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	179, // 126: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	177, // 127: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	170, // 128: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	170, // 129: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	162, // 130: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	170, // 131: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	159, // 132: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	158, // 133: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	189, // 134: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	161, // 135: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	64,  // 136: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	64,  // 137: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	170, // 138: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	170, // 139: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	160, // 140: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	169, // 141: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	166, // 142: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	163, // 143: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 144: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	164, // 145: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	170, // 146: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	168, // 147: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	168, // 148: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	168, // 149: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	170, // 150: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	178, // 151: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	173, // 152: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	171, // 153: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	170, // 154: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	169, // 155: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	167, // 156: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	171, // 157: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	170, // 158: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	165, // 159: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 160: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	174, // 161: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	170, // 162: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 163: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 164: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	120, // 165: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	176, // 166: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	175, // 167: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 168: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 169: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	182, // 170: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	190, // 171: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 172: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	190, // 173: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	190, // 174: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	192, // 175: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 176: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 177: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 178: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 179: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 180: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 181: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 182: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 183: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 184: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 185: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 186: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 187: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 188: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	124, // 189: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	126, // 190: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 191: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 192: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 193: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 194: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 195: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 196: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 197: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 198: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 199: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	121, // 200: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 201: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 202: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 203: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 204: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	157, // 205: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 206: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 207: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 208: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	128, // 209: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	180, // 210: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	111, // 211: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	113, // 212: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	115, // 213: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	116, // 214: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	79,  // 215: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 216: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 217: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 218: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 219: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	117, // 220: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	140, // 221: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	143, // 222: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	145, // 223: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	147, // 224: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 225: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 226: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 227: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 228: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 229: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 230: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 231: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 232: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 233: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 234: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 235: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 236: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 237: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	127, // 238: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 239: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 240: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 241: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 242: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 243: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 244: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 245: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 246: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 247: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	122, // 248: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 249: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 250: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 251: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 252: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	172, // 253: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 254: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 255: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 256: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	129, // 257: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	181, // 258: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	112, // 259: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	114, // 260: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	112, // 261: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	112, // 262: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	80,  // 263: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 264: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 265: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 266: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 267: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	118, // 268: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	141, // 269: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	144, // 270: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	146, // 271: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	148, // 272: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	225, // [225:273] is the sub-list for method output_type
-	177, // [177:225] is the sub-list for method input_type
-	176, // [176:177] is the sub-list for extension type_name
-	175, // [175:176] is the sub-list for extension extendee
-	0,   // [0:175] is the sub-list for field type_name
+	193, // 76: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	192, // 77: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	121, // 78: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	16,  // 79: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	125, // 80: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 81: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 82: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	17,  // 83: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	41,  // 84: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	127, // 85: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	16,  // 86: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	193, // 87: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	132, // 88: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 89: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	133, // 90: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 91: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	192, // 92: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	61,  // 93: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	184, // 94: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	157, // 95: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	156, // 96: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	135, // 97: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	189, // 98: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	154, // 99: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	134, // 100: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	40,  // 101: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	192, // 102: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	172, // 103: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	155, // 104: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	153, // 105: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	137, // 106: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	172, // 107: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	139, // 108: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	140, // 109: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	158, // 110: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	141, // 111: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	144, // 112: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	16,  // 113: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	153, // 114: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	151, // 115: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	152, // 116: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	190, // 117: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	13,  // 118: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	158, // 119: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	172, // 120: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	141, // 121: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	138, // 122: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	34,  // 123: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	32,  // 124: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	63,  // 125: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	65,  // 126: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	181, // 127: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	179, // 128: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	172, // 129: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	172, // 130: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	164, // 131: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	172, // 132: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	161, // 133: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	160, // 134: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	191, // 135: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	163, // 136: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	64,  // 137: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	64,  // 138: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	172, // 139: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	172, // 140: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	162, // 141: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	171, // 142: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	168, // 143: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	165, // 144: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 145: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	166, // 146: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	172, // 147: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	170, // 148: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	170, // 149: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	170, // 150: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	172, // 151: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	180, // 152: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	175, // 153: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	173, // 154: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	172, // 155: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	171, // 156: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	169, // 157: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	173, // 158: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	172, // 159: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	167, // 160: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 161: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	176, // 162: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	172, // 163: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 164: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 165: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	122, // 166: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	178, // 167: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	177, // 168: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 169: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 170: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	184, // 171: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	192, // 172: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 173: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	192, // 174: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	192, // 175: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	194, // 176: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 177: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 178: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 179: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 180: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 181: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 182: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 183: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 184: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 185: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 186: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 187: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 188: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 189: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	126, // 190: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	128, // 191: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 192: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 193: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 194: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 195: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 196: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 197: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 198: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 199: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 200: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	123, // 201: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 202: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 203: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 204: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 205: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	159, // 206: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 207: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 208: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 209: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	130, // 210: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	182, // 211: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	111, // 212: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	113, // 213: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	115, // 214: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	117, // 215: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	118, // 216: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	79,  // 217: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 218: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 219: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 220: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 221: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	119, // 222: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	142, // 223: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	145, // 224: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	147, // 225: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	149, // 226: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 227: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 228: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 229: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 230: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 231: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 232: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 233: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 234: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 235: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 236: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 237: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 238: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 239: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	129, // 240: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 241: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 242: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 243: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 244: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 245: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 246: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 247: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 248: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 249: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	124, // 250: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 251: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 252: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 253: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 254: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	174, // 255: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 256: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 257: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 258: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	131, // 259: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	183, // 260: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	112, // 261: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	114, // 262: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	116, // 263: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	112, // 264: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	112, // 265: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	80,  // 266: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 267: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 268: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 269: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 270: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	120, // 271: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	143, // 272: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	146, // 273: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	148, // 274: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	150, // 275: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	227, // [227:276] is the sub-list for method output_type
+	178, // [178:227] is the sub-list for method input_type
+	177, // [177:178] is the sub-list for extension type_name
+	176, // [176:177] is the sub-list for extension extendee
+	0,   // [0:176] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -16538,14 +16647,14 @@ func file_agent_api_v1_syncagent_proto_init() {
 	file_agent_api_v1_syncagent_proto_msgTypes[30].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[50].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[109].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[111].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   175,
+			NumMessages:   177,
 			NumExtensions: 1,
 			NumServices:   11,
 		},

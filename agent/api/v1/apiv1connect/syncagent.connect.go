@@ -130,6 +130,9 @@ const (
 	RegistrationsDeclareProcedure = "/syncagent.v1.Registrations/Declare"
 	// RegistrationsBeatProcedure is the fully-qualified name of the Registrations's Beat RPC.
 	RegistrationsBeatProcedure = "/syncagent.v1.Registrations/Beat"
+	// RegistrationsAwaitResumeProcedure is the fully-qualified name of the Registrations's AwaitResume
+	// RPC.
+	RegistrationsAwaitResumeProcedure = "/syncagent.v1.Registrations/AwaitResume"
 	// RegistrationsPauseProcedure is the fully-qualified name of the Registrations's Pause RPC.
 	RegistrationsPauseProcedure = "/syncagent.v1.Registrations/Pause"
 	// RegistrationsResumeProcedure is the fully-qualified name of the Registrations's Resume RPC.
@@ -1444,6 +1447,8 @@ type RegistrationsClient interface {
 	Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error)
 	// Beat reports the probe of one of those that has a TTL. The agent renews the value if it has passed. It is for the same callers.
 	Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error)
+	// AwaitResume returns when the pause of one of those has ended since its last Beat, or when the time is over. It is for the same callers.
+	AwaitResume(context.Context, *connect.Request[v1.AwaitResumeRequest]) (*connect.Response[v1.AwaitResumeResponse], error)
 	// Pause deletes the values of registrations, and keeps them away until Resume.
 	Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error)
 	// Resume ends a pause. A value with a TTL returns when its probe passes.
@@ -1473,6 +1478,12 @@ func NewRegistrationsClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(registrationsMethods.ByName("Beat")),
 			connect.WithClientOptions(opts...),
 		),
+		awaitResume: connect.NewClient[v1.AwaitResumeRequest, v1.AwaitResumeResponse](
+			httpClient,
+			baseURL+RegistrationsAwaitResumeProcedure,
+			connect.WithSchema(registrationsMethods.ByName("AwaitResume")),
+			connect.WithClientOptions(opts...),
+		),
 		pause: connect.NewClient[v1.PauseRequest, v1.RegistrationsResponse](
 			httpClient,
 			baseURL+RegistrationsPauseProcedure,
@@ -1490,10 +1501,11 @@ func NewRegistrationsClient(httpClient connect.HTTPClient, baseURL string, opts 
 
 // registrationsClient implements RegistrationsClient.
 type registrationsClient struct {
-	declare *connect.Client[v1.DeclareRequest, v1.RegistrationsResponse]
-	beat    *connect.Client[v1.BeatRequest, v1.BeatResponse]
-	pause   *connect.Client[v1.PauseRequest, v1.RegistrationsResponse]
-	resume  *connect.Client[v1.ResumeRequest, v1.RegistrationsResponse]
+	declare     *connect.Client[v1.DeclareRequest, v1.RegistrationsResponse]
+	beat        *connect.Client[v1.BeatRequest, v1.BeatResponse]
+	awaitResume *connect.Client[v1.AwaitResumeRequest, v1.AwaitResumeResponse]
+	pause       *connect.Client[v1.PauseRequest, v1.RegistrationsResponse]
+	resume      *connect.Client[v1.ResumeRequest, v1.RegistrationsResponse]
 }
 
 // Declare calls syncagent.v1.Registrations.Declare.
@@ -1504,6 +1516,11 @@ func (c *registrationsClient) Declare(ctx context.Context, req *connect.Request[
 // Beat calls syncagent.v1.Registrations.Beat.
 func (c *registrationsClient) Beat(ctx context.Context, req *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error) {
 	return c.beat.CallUnary(ctx, req)
+}
+
+// AwaitResume calls syncagent.v1.Registrations.AwaitResume.
+func (c *registrationsClient) AwaitResume(ctx context.Context, req *connect.Request[v1.AwaitResumeRequest]) (*connect.Response[v1.AwaitResumeResponse], error) {
+	return c.awaitResume.CallUnary(ctx, req)
 }
 
 // Pause calls syncagent.v1.Registrations.Pause.
@@ -1522,6 +1539,8 @@ type RegistrationsHandler interface {
 	Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error)
 	// Beat reports the probe of one of those that has a TTL. The agent renews the value if it has passed. It is for the same callers.
 	Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error)
+	// AwaitResume returns when the pause of one of those has ended since its last Beat, or when the time is over. It is for the same callers.
+	AwaitResume(context.Context, *connect.Request[v1.AwaitResumeRequest]) (*connect.Response[v1.AwaitResumeResponse], error)
 	// Pause deletes the values of registrations, and keeps them away until Resume.
 	Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error)
 	// Resume ends a pause. A value with a TTL returns when its probe passes.
@@ -1547,6 +1566,12 @@ func NewRegistrationsHandler(svc RegistrationsHandler, opts ...connect.HandlerOp
 		connect.WithSchema(registrationsMethods.ByName("Beat")),
 		connect.WithHandlerOptions(opts...),
 	)
+	registrationsAwaitResumeHandler := connect.NewUnaryHandler(
+		RegistrationsAwaitResumeProcedure,
+		svc.AwaitResume,
+		connect.WithSchema(registrationsMethods.ByName("AwaitResume")),
+		connect.WithHandlerOptions(opts...),
+	)
 	registrationsPauseHandler := connect.NewUnaryHandler(
 		RegistrationsPauseProcedure,
 		svc.Pause,
@@ -1565,6 +1590,8 @@ func NewRegistrationsHandler(svc RegistrationsHandler, opts ...connect.HandlerOp
 			registrationsDeclareHandler.ServeHTTP(w, r)
 		case RegistrationsBeatProcedure:
 			registrationsBeatHandler.ServeHTTP(w, r)
+		case RegistrationsAwaitResumeProcedure:
+			registrationsAwaitResumeHandler.ServeHTTP(w, r)
 		case RegistrationsPauseProcedure:
 			registrationsPauseHandler.ServeHTTP(w, r)
 		case RegistrationsResumeProcedure:
@@ -1584,6 +1611,10 @@ func (UnimplementedRegistrationsHandler) Declare(context.Context, *connect.Reque
 
 func (UnimplementedRegistrationsHandler) Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Registrations.Beat is not implemented"))
+}
+
+func (UnimplementedRegistrationsHandler) AwaitResume(context.Context, *connect.Request[v1.AwaitResumeRequest]) (*connect.Response[v1.AwaitResumeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Registrations.AwaitResume is not implemented"))
 }
 
 func (UnimplementedRegistrationsHandler) Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error) {

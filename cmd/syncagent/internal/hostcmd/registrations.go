@@ -76,7 +76,7 @@ func RegistrationsResume(env *cli.Env) *cobra.Command {
 	}
 }
 
-// A resumed heartbeat returns after its next probe.
+// A resumed heartbeat is probed at once, and returns when that passes.
 const (
 	resumeWait = 10 * time.Second // without --timeout
 	resumePoll = 200 * time.Millisecond

@@ -276,6 +276,7 @@ var table = []row{
 	{of: "Registrations.Resume", request: `{"names":["web"]}`, promise: "the host has that registration", refused: true},
 	{of: "Registrations.Declare", request: `{"entries":[{"name":"web","path":"$P/sec/b","text":"changed"}]}`, promise: "each host has a path of its own", refused: true},
 	{of: "Registrations.Beat", request: `{"name":"web"}`, promise: "it writes nothing that was not declared", effect: unchanged},
+	{of: "Registrations.AwaitResume", request: `{"name":"web"}`, promise: "it writes nothing", effect: unchanged},
 
 	// These change how the host stands to the others, so they come last.
 	{of: "agent", line: "agent", promise: "it has stopped as it was told to, and all readers get what it has taken", runner: asAgent, effect: changed},
