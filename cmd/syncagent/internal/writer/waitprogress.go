@@ -23,6 +23,8 @@ import (
 const (
 	lookPause = 500 * time.Millisecond // before each look, so a quick wait costs no request
 	lookTime  = time.Second            // longer than a host holds a question open, so that each one answers
+
+	absentAfter = 3 * time.Second // a connected host has stored a write by then
 )
 
 // showWait shows on a terminal how far the hosts are with a question, until end is called. The agent answers a wait only at its end, so
@@ -50,6 +52,27 @@ func (w *Writer) showWait(ctx context.Context, question *apiv1.WaitRequest) (end
 		looks.Wait()
 		bar.End()
 	}
+}
+
+// announceAbsent names the hosts that do not answer at the start of a wait for all that may take minutes. A log has no progress line.
+func (a *awaiting) announceAbsent(ctx context.Context, question *apiv1.WaitRequest) {
+	limit := cmp.Or(a.env.Timeout, a.patience)
+	forAll := !question.GetConnected() && len(question.GetHosts()) == 0 && question.GetAgents() == 0
+	if a.announced || !forAll || a.patience <= waitTime || limit <= waitTime {
+		return
+	}
+	a.announced = true
+	look := proto.CloneOf(question)
+	look.Stage = apiv1.Stage_STAGE_STORED
+	r, err := a.askOnce(ctx, look, absentAfter)
+	if err != nil || r.GetDone() || len(r.GetLacking()) == 0 { // the wait itself reports errors
+		return
+	}
+	span := "up to " + limit.String()
+	if a.env.Timeout == 0 { // askWhileBusy adds rounds
+		span = limit.String() + " or more"
+	}
+	a.env.Note("no answer from %s yet; waiting %s. --timeout sets the limit, and --wait connected skips absent hosts", cli.Some(r.GetLacking()), span)
 }
 
 // waitLine makes the progress line of one wait.
