@@ -279,5 +279,7 @@ func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) er
 	}
 	w.MayBeAlone = true
 	found := openedFile{Signed: *c.before.newest, groups: c.groups, versions: p.versions}
-	return found.expectedBy(w).await(ctx, env)
+	d := found.expectedBy(w)
+	d.found = true
+	return d.await(ctx, env)
 }

@@ -80,7 +80,7 @@ func publish(ctx context.Context, env *cli.Env, o Options, r *release) (sent del
 	if err != nil {
 		return sent, err
 	}
-	sent = delivery{w, signed, paths, written.GetVersion()}
+	sent = delivery{writer: w, file: signed, paths: paths, version: written.GetVersion()}
 	showPublished(env, sent, r.groups, fmt.Sprintf("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial))
 	return sent, nil
 }

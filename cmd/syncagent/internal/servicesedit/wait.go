@@ -26,6 +26,7 @@ type delivery struct {
 	file    *services.Signed
 	paths   []string // of the copies
 	version string   // of the write
+	found   bool     // the run has no change of the services, so it does not count their hosts
 }
 
 // await returns when the hosts of --wait run the file.
@@ -48,7 +49,7 @@ func (d delivery) await(ctx context.Context, env *cli.Env) error {
 		return api.Errorf(api.CodeReplicas, "somebody replaced the file while it went out, so hosts may not run it").
 			WithHint("`syncagent history %s` names the author", shell.Quote(cmp.Or(slices.Concat(now.wrong, d.paths)...)))
 	}
-	return noteHosts(ctx, env, policy, d.paths, d.version)
+	return d.noteHosts(ctx, env, policy)
 }
 
 // withMissingRules adds to the error of a wait the rules that the services of the file lack, if the policy can be had.
@@ -73,15 +74,15 @@ func (d delivery) withMissingRules(ctx context.Context, env *cli.Env, failed err
 }
 
 // noteHosts says how many hosts run the file, and names those of its groups that have not opted in: --wait does not count them.
-func noteHosts(ctx context.Context, env *cli.Env, policy *cli.Policy, paths []string, version string) error {
-	question := &apiv1.WaitRequest{Paths: paths, Version: version, Stage: apiv1.Stage_STAGE_TRIGGERED, Connected: true, Timeout: durationpb.New(time.Second)}
+func (d delivery) noteHosts(ctx context.Context, env *cli.Env, policy *cli.Policy) error {
+	question := &apiv1.WaitRequest{Paths: d.paths, Version: d.version, Stage: apiv1.Stage_STAGE_TRIGGERED, Connected: true, Timeout: durationpb.New(time.Second)}
 	answer, err := cli.Ask(ctx, env, env.Agent().KV.Wait, question)
 	if err != nil {
 		return err
 	}
 	named := map[string]bool{}
 	for _, h := range services.HostsOf(policy) {
-		named[h.Key.String()] = slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(paths, services.PathOf(g)) })
+		named[h.Key.String()] = slices.ContainsFunc(h.Groups, func(g string) bool { return slices.Contains(d.paths, services.PathOf(g)) })
 	}
 	var apart []string
 	running := 0
@@ -94,7 +95,9 @@ func noteHosts(ctx context.Context, env *cli.Env, policy *cli.Policy, paths []st
 			running++
 		}
 	}
-	env.Note("hosts that run them: %d", running)
+	if !d.found {
+		env.Note("hosts that run them: %d", running)
+	}
 	if len(apart) > 0 {
 		env.Warn("these hosts do not follow the services of their groups: %s", strings.Join(apart, ", "))
 		env.Hint("run `syncagent services enable` there")
