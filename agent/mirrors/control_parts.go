@@ -106,7 +106,7 @@ func (s *Set) unmirroredParts(writes []crdtstore.Item) ([]mirror.Planned, error)
 	parts, err := ownPartsOf(s.o.Store, "/", asked)
 	takes := s.Selection()
 	for _, p := range parts {
-		if !p.replaced && !takes(p.Path) {
+		if !p.isReplaced() && !takes(p.Path) {
 			rest = append(rest, p.Planned)
 		}
 	}

@@ -36,6 +36,8 @@ type inquiry struct {
 	commands   map[string]bool     // the paths after whose change it runs a command
 	aside      bool                // it has set the change aside, behind a stopped one
 
+	replaces map[string]record.Version // below {self}: by path, the version that was asked about, if change has a later one in its place
+
 	skipped  writeSet               // the writes that the asking host has never run, see skippedBy; only if a mirror fails
 	stored   map[string]storedState // the paths of the change, and those that the gates name
 	expiring map[string]bool        // see expiringOf; only if a mirror keeps a refused change out of its files
@@ -399,7 +401,9 @@ func (e *evidence) addEarlierRefusal(m *state, found []finding) {
 	if !waits || m.last.Result != progress.ResultRefused || m.last.Failure == progress.FailureCheck {
 		return
 	}
-	last := slices.IndexFunc(e.change, func(p mirror.Planned) bool { return m.gate.Tried[p.Path] == p.Version.String() })
+	last := slices.IndexFunc(e.change, func(p mirror.Planned) bool {
+		return m.gate.Tried[p.Path] == cmp.Or(e.replaces[p.Path], p.Version).String()
+	})
 	alone := evidence{inquiry: e.inquiry}
 	if last >= 0 && alone.addRefusal(m, m.gate, e.change[last], m.last) {
 		e.earlier = alone.refusal

@@ -163,11 +163,15 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.W
 
 	asked := inquiry{tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
 	asked.definition = progress.Definition(q.GetDefinition())
+	asked.replaces = map[string]record.Version{}
 	numbers, whole := map[string]string{}, map[int]bool{} // by path; by the place of a write in the question
 	for _, p := range parts {
 		asked.change = append(asked.change, p.Planned)
 		asked.commands[p.Path], numbers[p.Path] = q.GetOwn()[p.write].GetCommand(), writes[p.write].Path
 		whole[p.write] = true
+		if p.isReplaced() {
+			asked.replaces[p.Path] = p.written
+		}
 	}
 	links := slices.Clone(asked.change)
 	for i, w := range writes {
@@ -188,7 +192,7 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.W
 	case a.Kind == wave.NotParticipating && len(parts) == 0:
 		a.Queued = true // the writes may be on their way, so the asker must ask again just before it takes them
 	}
-	altered := wasRepaired || slices.ContainsFunc(parts, func(p ownPart) bool { return p.replaced })
+	altered := wasRepaired || len(asked.replaces) > 0
 	a.Partial = a.Partial || len(whole) < len(writes) || altered || (a.Kind == wave.Healthy && hasRefusedAPart(mirrors, writes))
 	a.Path, a.Obstacle.Path = numbers[a.Path], numbers[a.Obstacle.Path]
 	m := messageOf(a.Answer)
@@ -199,10 +203,12 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.W
 // ownPart is a path of this host that a write has changed, with the version that the store shows now.
 type ownPart struct {
 	mirror.Planned
-	write    int       // its place in the question
-	of       record.ID // names that write
-	replaced bool      // a later write has changed the path again
+	write   int            // its place in the question
+	written record.Version // by that write
 }
+
+// isReplaced reports whether a later write has changed the path again.
+func (p ownPart) isReplaced() bool { return p.Version != p.written }
 
 // ownPartsOf returns the parts of some writes below a prefix, the newest first. Each has in Had the version that this host has got
 // together with the one that the asking host runs.
@@ -237,8 +243,8 @@ func ownPartsOf(store staging.Store, prefix string, writes []mirror.Planned) (pa
 		if i < 0 {
 			continue
 		}
-		of := history[i].Version.Write
-		p := ownPart{Path: now.Path, Version: now.Version, write: places[of], of: of, replaced: i > 0}
+		written := history[i].Version
+		p := ownPart{Path: now.Path, Version: now.Version, write: places[written.Write], written: written}
 		for _, item := range history {
 			if item.Version.Write == writes[p.write].Had.Write {
 				p.Had = item.Version
@@ -260,7 +266,7 @@ func (s *Set) withoutRepaired(parts []ownPart, mirrors []state) (rest []ownPart,
 			open[p.Version.Write] = true
 		}
 	}
-	rest = slices.DeleteFunc(slices.Clone(parts), func(p ownPart) bool { return p.replaced && !open[p.of] })
+	rest = slices.DeleteFunc(slices.Clone(parts), func(p ownPart) bool { return p.isReplaced() && !open[p.written.Write] })
 	return rest, len(rest) < len(parts)
 }
 
