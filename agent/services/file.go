@@ -121,7 +121,7 @@ func (f *File) CheckAgainst(name string, policy *inforce.Policy) error {
 type Change struct {
 	Verb     string   `json:"change"` // add, change or remove
 	Service  string   `json:"service"`
-	Settings []string `json:"settings,omitempty"` // that change, named as in the file
+	Settings []string `json:"settings,omitempty"` // that change, named as their flags
 }
 
 // Comparer compares the services of many hosts. Those without {self} share their entries, so it compares each pair of entries once.
@@ -156,10 +156,10 @@ func (c Comparer) Compare(before, after []Definition) (changes []Change) {
 // Diff returns the settings in which two definitions of one kind differ.
 func (d *Definition) Diff(old *Definition) []spec.Difference { return spec.Diff(old.Entry, d.Entry) }
 
-// Differences names these settings as the services file does, sorted.
+// Differences names these settings by their flags, sorted.
 func (d *Definition) Differences(old *Definition) (names []string) {
 	for _, differs := range d.Diff(old) {
-		names = append(names, differs.Key)
+		names = append(names, spec.FlagName(differs.Key))
 	}
 	slices.Sort(names)
 	return names
