@@ -73,7 +73,7 @@ func (r results) machine() string {
 			programs = append(programs, name+" "+string(version))
 		}
 	}
-	return fmt.Sprintf("The tables above \"How to read the figures\" are from one run of `make bench` on %d cores (%s) with %.0f GiB of memory\nand a disk that does %s syncs a second, with %s.\n",
+	return fmt.Sprintf("The figures are from one run of `make bench` on %d cores (%s) with %.0f GiB of memory\nand a disk that does %s syncs a second, with %s.\n",
 		runtime.NumCPU(), model, memory, r.show("", "disk syncs"), strings.Join(programs, ", "))
 }
 
