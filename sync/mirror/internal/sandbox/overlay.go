@@ -85,7 +85,7 @@ func whiteOut(upper *os.Root, at string) error {
 // which then check at the same time.
 func (v *Spec) stagingDirs(dir *os.Root) layout.Set {
 	names := layout.Set{}
-	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
+	for _, e := range mustValue(readDir(dir, ".")) {
 		switch {
 		case e.Name() == v.Next:
 			names[v.Next] = true
@@ -132,7 +132,7 @@ func passThrough(live, overlay *os.Root, mounts layout.Set) {
 		must(bind(live, at, overlay, at))
 	}
 	for dirs, searched := []string{"."}, 0; len(dirs) > 0 && searched < maxSearched; dirs = dirs[1:] {
-		entries, _ := fs.ReadDir(live.FS(), dirs[0]) // the check cannot list it either
+		entries, _ := readDir(live, dirs[0]) // the check cannot list it either
 		searched += len(entries)
 		for _, e := range entries {
 			at := layout.Join(dirs[0], e.Name())
@@ -145,4 +145,14 @@ func passThrough(live, overlay *os.Root, mounts layout.Set) {
 			}
 		}
 	}
+}
+
+// readDir lists the names and types in a directory. It avoids the list of os.Root, which costs a system call for each file.
+func readDir(root *os.Root, dir string) ([]fs.DirEntry, error) {
+	f, err := root.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // opened for reading
+	return os.ReadDir(fdPath(f))
 }

@@ -170,7 +170,7 @@ func (v *Spec) mount() {
 	for file, temp := range v.Put {
 		must(bind(next, temp, dir, path.Join(v.Live, file)))
 	}
-	for _, e := range mustValue(fs.ReadDir(dir.FS(), ".")) {
+	for _, e := range mustValue(readDir(dir, ".")) {
 		isOld := layout.IsGeneration(e.Name()) && e.Name() != v.Live
 		if e.IsDir() && (isOld || e.Name() == v.Next) {
 			cover(dir, e.Name())
