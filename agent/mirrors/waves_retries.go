@@ -50,7 +50,7 @@ func (f *refusedFiles) areReplacedIn(s *state) bool {
 	return s.last.Result.Ended() || now.Newest > f.Newest || caughtUp
 }
 
-// refusedFiles returns those of the state that the gate has last noted.
+// refusedFiles describes the directory as the gate last saw it.
 func (g *waveGate) refusedFiles() *refusedFiles {
 	g.mu.Lock()
 	defer g.mu.Unlock()
