@@ -43,6 +43,10 @@ func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.
 	if list := r.GetHeldFiles(); list != nil {
 		return &apiv1.ReportMirrorResponse{}, s.services.takeHeld(list)
 	}
+	if list := r.GetTrialStops(); list != nil {
+		s.services.takeTrialStops(list)
+		return &apiv1.ReportMirrorResponse{}, nil
+	}
 	return s.services.report(ctx, r)
 }
 

@@ -73,6 +73,7 @@ type service struct {
 	gate       *waveGate // nil: its changes do not wait for other hosts
 	removed    bool      // its end is no fault; set by markRemoved until its next report
 	returns    bool      // it has ended with its host, or has not reported since the agent's start; see mayStillReport
+	dueBack    time.Time // until when it is expected back after a trial has stopped it; zero: no trial has named it
 	runs       int64     // of its triggers, as far as they are in services.runs
 	slot       *commandSlot
 	copiesSlot *commandSlot                     // an erasure asks every second, and must not make the commands of operators fail as busy

@@ -88,8 +88,10 @@ func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []n
 	return all
 }
 
-// mayStillReport reports whether the service does not run, but is expected back within startGrace.
-func (one *service) mayStillReport() bool { return one.returns && time.Since(one.gone) < startGrace }
+// mayStillReport reports whether the service does not run, but is expected back: after a restart of its host or agent, or from a trial.
+func (one *service) mayStillReport() bool {
+	return (one.returns && time.Since(one.gone) < startGrace) || one.isStoppedForTrial()
+}
 
 // followsGroups reports whether the service is the follower of the services of groups, and runs or is about to.
 func (one *service) followsGroups() bool {

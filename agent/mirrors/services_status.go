@@ -41,6 +41,7 @@ func (s *services) states(of []progress.PathVersion) (all []state) {
 		now.key = one.memoryName()
 		now.uses = one.Uses
 		now.expected = one.mayStillReport()
+		now.stoppedForTrial = one.isStoppedForTrial()
 		now.include, now.exclude = one.Include, one.Exclude
 		if path := one.singleValue(); path != "" {
 			now.uses = []string{path}

@@ -53,6 +53,7 @@ type state struct {
 
 	include, exclude []string // its patterns
 	expected         bool     // with gone: see service.mayStillReport
+	stoppedForTrial  bool     // with expected: see service.isStoppedForTrial
 
 	// And these for its keeper.
 	guarded bool     // see Mirror.guarded; false: not known

@@ -98,6 +98,18 @@ func TestStoppedUnitRunsOnlyItsNewDefinition(t *testing.T) {
 	h.wantStarted("")
 }
 
+func TestTrialAnnouncesNoStopOfAFrozenUnit(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a", "b", "c")))
+	h.stops = nil
+	h.setUnit("a", "enabled", "inactive")
+	h.setState("incomplete")
+	wantText(t, fmt.Sprint(h.take(signed(2, "a, check: wrong", "b, check: wrong", "c"))), "incomplete")
+	if want := []string{"b", "b", ""}; !slices.Equal(h.stops, want) {
+		t.Errorf("the beginning, the rollback and the end have announced %q, want %q", h.stops, want)
+	}
+}
+
 func TestMaskOutlastsANewDefinition(t *testing.T) {
 	for name, definition := range map[string]string{"a": "name: a, check: new", "renamed": "name: renamed"} {
 		h := newHost(t, "")

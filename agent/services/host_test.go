@@ -61,6 +61,7 @@ type testHost struct {
 	state   string   // of all units
 	history [][]byte // of the copy for @web, the newest first
 	locks   testLocks
+	stops   []string // the names in each list of services that a trial has announced to stop
 }
 
 // newHost returns the host web1, in the group @web, or with invited a host that has the invitation of that name.

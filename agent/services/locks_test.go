@@ -20,11 +20,18 @@ type testLocks struct {
 	calls   []string // such as "NEED_WANT /locks/a trial"
 }
 
-// reportMirror answers the requests for locks, and takes any other report.
+// reportMirror answers the requests for locks, notes the stops of trials, and takes any other report.
 func (h *testHost) reportMirror(_ context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	answer := &apiv1.ReportMirrorResponse{}
+	if list := r.Msg.GetTrialStops(); list != nil {
+		var names []string
+		for _, s := range list.GetServices() {
+			names = append(names, s.GetName())
+		}
+		h.stops = append(h.stops, strings.Join(slices.Compact(names), " "))
+	}
 	if asked := r.Msg.GetPrepare().GetLock(); asked != nil {
 		user := asked.GetDir()
 		if asked.GetTrial() {

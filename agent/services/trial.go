@@ -11,7 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -153,6 +155,7 @@ func (m *memory) noteMirrored(released []string) {
 
 // makeRoom stops the old services and prepares for the new ones. An excused one runs its commands only when files change.
 func (h *host) makeRoom(ctx context.Context, t *trial, excused func(*Definition) bool) error {
+	h.announceStops(ctx, t, t.Old)
 	if err := removeUnits(ctx, t.Old); err != nil {
 		return err
 	}
@@ -173,6 +176,24 @@ func (h *host) makeRoom(ctx context.Context, t *trial, excused func(*Definition)
 		}
 	}
 	return nil
+}
+
+// announceTimeout is short, because an agent that hangs must not delay a rollback.
+const announceTimeout = 5 * time.Second
+
+// announceStops tells the agent which services the trial is about to stop, so that a wait for a value expects them back. Without any, it
+// says that the trial has ended. It leaves out the destinations that an operator has frozen, for which a wait has to fail.
+func (h *host) announceStops(ctx context.Context, t *trial, stopping []Definition) {
+	list := &apiv1.TrialStops{}
+	for _, d := range stopping {
+		if keeperOf(t.Frozen, d.To) == nil {
+			list.Services = append(list.Services, &apiv1.TrialStops_Service{Name: d.Name, Dirs: d.Reported()})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	// The agent may be down, or too old for this message. A wait may then fail, which is no reason to fail the trial.
+	_, _ = ask(ctx, h.env, h.env.Agent.Mirrors.ReportMirror, &apiv1.ReportMirrorRequest{TrialStops: list})
 }
 
 // changesPrefix reports whether a destination passes from one mirror to another, and both only pull.
@@ -237,6 +258,7 @@ func (h *host) endTrial(ctx context.Context) error {
 	}
 	passed := h.passLocks(ctx, t)
 	started := h.makeUnits(ctx, true)
+	h.announceStops(ctx, t, nil)
 	if err := cmp.Or(ctx.Err(), passed); err != nil { // only the trial knows which of the disabled units are frozen
 		return err
 	}

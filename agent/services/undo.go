@@ -25,7 +25,9 @@ import (
 // undo stops the services of a trial, brings back the files, and has the applications load them. All files are back before the first
 // command runs, since an application may read those of several services.
 func (h *host) undo(ctx context.Context, t *trial) error {
-	if err := removeUnits(ctx, slices.Concat(t.New, t.Old)); err != nil {
+	all := slices.Concat(t.New, t.Old)
+	h.announceStops(ctx, t, all)
+	if err := removeUnits(ctx, all); err != nil {
 		return err
 	}
 	var stale []string // destinations whose application may have loaded something else

@@ -916,7 +916,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -12019,7 +12019,9 @@ type ReportMirrorRequest struct {
 	// Revision 4: all else that the agent needs to know.
 	State *MirrorState `protobuf:"bytes,26,opt,name=state,proto3" json:"state,omitempty"`
 	// This is no report, but a list from syncagent-services. Nothing counts beside it.
-	HeldFiles     *HeldFiles `protobuf:"bytes,50,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
+	HeldFiles *HeldFiles `protobuf:"bytes,50,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
+	// Likewise. Agents up to 0.9.0 refuse it.
+	TrialStops    *TrialStops `protobuf:"bytes,51,opt,name=trial_stops,json=trialStops,proto3" json:"trial_stops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12215,6 +12217,59 @@ func (x *ReportMirrorRequest) GetHeldFiles() *HeldFiles {
 	return nil
 }
 
+func (x *ReportMirrorRequest) GetTrialStops() *TrialStops {
+	if x != nil {
+		return x.TrialStops
+	}
+	return nil
+}
+
+// TrialStops names the services that a trial of the services file is about to stop. Waits expect them back. An empty list says that the
+// trial has ended.
+type TrialStops struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Services      []*TrialStops_Service  `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrialStops) Reset() {
+	*x = TrialStops{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrialStops) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrialStops) ProtoMessage() {}
+
+func (x *TrialStops) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrialStops.ProtoReflect.Descriptor instead.
+func (*TrialStops) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+}
+
+func (x *TrialStops) GetServices() []*TrialStops_Service {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
 // HeldFiles lists the ended services that have left files with values which the host may no longer read. It replaces the last list.
 type HeldFiles struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -12227,7 +12282,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12239,7 +12294,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12252,7 +12307,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -12315,7 +12370,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12327,7 +12382,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12340,7 +12395,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -12487,7 +12542,7 @@ type WavePace struct {
 
 func (x *WavePace) Reset() {
 	*x = WavePace{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12499,7 +12554,7 @@ func (x *WavePace) String() string {
 func (*WavePace) ProtoMessage() {}
 
 func (x *WavePace) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12512,7 +12567,7 @@ func (x *WavePace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
 func (*WavePace) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *WavePace) GetWaves() []string {
@@ -12541,7 +12596,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12553,7 +12608,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12566,7 +12621,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -12601,7 +12656,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12613,7 +12668,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12626,7 +12681,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -12678,7 +12733,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12690,7 +12745,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12703,7 +12758,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -12768,7 +12823,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12780,7 +12835,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12793,7 +12848,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -12825,7 +12880,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12837,7 +12892,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12850,7 +12905,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -12897,7 +12952,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12909,7 +12964,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12922,7 +12977,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -12970,7 +13025,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12982,7 +13037,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12995,7 +13050,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -13028,7 +13083,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13040,7 +13095,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13053,7 +13108,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Conflict) GetPath() string {
@@ -13129,7 +13184,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13141,7 +13196,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13154,7 +13209,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -13210,7 +13265,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13222,7 +13277,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13235,7 +13290,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -13292,7 +13347,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13304,7 +13359,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13317,7 +13372,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -13396,7 +13451,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13408,7 +13463,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13421,7 +13476,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -13543,7 +13598,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13555,7 +13610,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13568,7 +13623,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -13634,7 +13689,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13646,7 +13701,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13659,7 +13714,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -13699,7 +13754,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13711,7 +13766,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13724,7 +13779,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -13768,7 +13823,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13780,7 +13835,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13793,7 +13848,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -13840,7 +13895,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13852,7 +13907,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13865,7 +13920,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -13953,7 +14008,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13965,7 +14020,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13978,7 +14033,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -14048,7 +14103,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14060,7 +14115,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14073,7 +14128,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -14203,7 +14258,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14215,7 +14270,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14228,7 +14283,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
 }
 
 type WaitingResponse struct {
@@ -14241,7 +14296,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14253,7 +14308,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14266,7 +14321,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -14291,7 +14346,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14303,7 +14358,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14316,7 +14371,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -14357,7 +14412,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14369,7 +14424,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14416,7 +14471,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14428,7 +14483,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14519,7 +14574,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14531,7 +14586,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14664,7 +14719,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14676,7 +14731,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14713,6 +14768,59 @@ func (x *ErasureAnswer_Obstacle) GetDetailOf() string {
 	return ""
 }
 
+type TrialStops_Service struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The directories or files that it may report as its own.
+	Dirs          []string `protobuf:"bytes,2,rep,name=dirs,proto3" json:"dirs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrialStops_Service) Reset() {
+	*x = TrialStops_Service{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrialStops_Service) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrialStops_Service) ProtoMessage() {}
+
+func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrialStops_Service.ProtoReflect.Descriptor instead.
+func (*TrialStops_Service) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145, 0}
+}
+
+func (x *TrialStops_Service) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TrialStops_Service) GetDirs() []string {
+	if x != nil {
+		return x.Dirs
+	}
+	return nil
+}
+
 type HeldFiles_Service struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its directory or file, and its name if it still has one.
@@ -14727,7 +14835,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14739,7 +14847,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14752,7 +14860,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -15794,7 +15902,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x05 \x01(\tR\x04path\x12\x18\n" +
 	"\agrounds\x18\x06 \x01(\rR\agrounds\x12\x18\n" +
 	"\aearlier\x18\a \x01(\bR\aearlier\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\fR\breplaces\"\xf2\x06\n" +
+	"\breplaces\x18\b \x01(\fR\breplaces\"\xad\a\n" +
 	"\x13ReportMirrorRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x14.syncagent.v1.MirrorR\x06mirror\x121\n" +
@@ -15821,7 +15929,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\brevision\x18\x19 \x01(\rR\brevision\x12/\n" +
 	"\x05state\x18\x1a \x01(\v2\x19.syncagent.v1.MirrorStateR\x05state\x126\n" +
 	"\n" +
-	"held_files\x182 \x01(\v2\x17.syncagent.v1.HeldFilesR\theldFiles\"\xc7\x01\n" +
+	"held_files\x182 \x01(\v2\x17.syncagent.v1.HeldFilesR\theldFiles\x129\n" +
+	"\vtrial_stops\x183 \x01(\v2\x18.syncagent.v1.TrialStopsR\n" +
+	"trialStops\"}\n" +
+	"\n" +
+	"TrialStops\x12<\n" +
+	"\bservices\x18\x01 \x03(\v2 .syncagent.v1.TrialStops.ServiceR\bservices\x1a1\n" +
+	"\aService\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04dirs\x18\x02 \x03(\tR\x04dirs\"\xc7\x01\n" +
 	"\tHeldFiles\x12;\n" +
 	"\bservices\x18\x01 \x03(\v2\x1f.syncagent.v1.HeldFiles.ServiceR\bservices\x12\x1e\n" +
 	"\n" +
@@ -16143,7 +16259,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 177)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 179)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -16305,48 +16421,50 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaveAnswer)(nil),                 // 157: syncagent.v1.WaveAnswer
 	(*WaveObstacle)(nil),               // 158: syncagent.v1.WaveObstacle
 	(*ReportMirrorRequest)(nil),        // 159: syncagent.v1.ReportMirrorRequest
-	(*HeldFiles)(nil),                  // 160: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 161: syncagent.v1.MirrorState
-	(*WavePace)(nil),                   // 162: syncagent.v1.WavePace
-	(*MirrorFault)(nil),                // 163: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 164: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 165: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 166: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 167: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 168: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 169: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 170: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 171: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 172: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 173: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 174: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 175: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 176: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 177: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 178: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 179: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 180: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 181: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 182: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 183: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 184: syncagent.v1.WaitingHost
-	nil,                                // 185: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 186: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 187: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 188: syncagent.v1.KnownResponse.Answer
-	nil,                                // 189: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 190: syncagent.v1.ErasureAnswer.Obstacle
-	(*HeldFiles_Service)(nil),          // 191: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 192: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 193: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 194: google.protobuf.MethodOptions
+	(*TrialStops)(nil),                 // 160: syncagent.v1.TrialStops
+	(*HeldFiles)(nil),                  // 161: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 162: syncagent.v1.MirrorState
+	(*WavePace)(nil),                   // 163: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 164: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 165: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 166: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 167: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 168: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 169: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 170: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 171: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 172: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 173: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 174: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 175: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 176: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 177: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 178: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 179: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 180: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 181: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 182: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 183: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 184: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 185: syncagent.v1.WaitingHost
+	nil,                                // 186: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 187: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 188: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 189: syncagent.v1.KnownResponse.Answer
+	nil,                                // 190: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 191: syncagent.v1.ErasureAnswer.Obstacle
+	(*TrialStops_Service)(nil),         // 192: syncagent.v1.TrialStops.Service
+	(*HeldFiles_Service)(nil),          // 193: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 194: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 195: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 196: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	192, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	192, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	192, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	193, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	194, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	194, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	194, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	195, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -16355,11 +16473,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	122, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	185, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	186, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	187, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	188, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	193, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	186, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	187, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	188, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	189, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	195, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -16367,7 +16485,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
 	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	193, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	195, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	127, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
@@ -16388,23 +16506,23 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
 	109, // 45: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	192, // 46: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	194, // 46: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	55,  // 47: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	192, // 48: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	194, // 48: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	64,  // 49: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	11,  // 50: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
 	62,  // 51: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 52: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	75,  // 53: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	193, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	192, // 55: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	195, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	194, // 55: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	91,  // 56: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	94,  // 57: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	92,  // 58: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	93,  // 59: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	99,  // 60: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	94,  // 61: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	192, // 62: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	194, // 62: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	108, // 63: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	107, // 64: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	103, // 65: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -16418,8 +16536,8 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	16,  // 73: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
 	110, // 74: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
 	109, // 75: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	193, // 76: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	192, // 77: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	195, // 76: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	194, // 77: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	121, // 78: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	16,  // 79: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	125, // 80: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -16429,27 +16547,27 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	41,  // 84: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	127, // 85: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	16,  // 86: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	193, // 87: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	195, // 87: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	132, // 88: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 89: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	133, // 90: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 91: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	192, // 92: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	194, // 92: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	61,  // 93: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	184, // 94: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	185, // 94: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	157, // 95: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	156, // 96: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	135, // 97: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	189, // 98: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	190, // 98: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
 	154, // 99: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
 	134, // 100: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
 	40,  // 101: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	192, // 102: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	172, // 103: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	194, // 102: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	173, // 103: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
 	155, // 104: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
 	153, // 105: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
 	137, // 106: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	172, // 107: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	173, // 107: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
 	139, // 108: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
 	140, // 109: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
 	158, // 110: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
@@ -16459,170 +16577,172 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	153, // 114: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
 	151, // 115: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
 	152, // 116: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	190, // 117: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	191, // 117: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
 	13,  // 118: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
 	158, // 119: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	172, // 120: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	173, // 120: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
 	141, // 121: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
 	138, // 122: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
 	34,  // 123: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
 	32,  // 124: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
 	63,  // 125: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
 	65,  // 126: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	181, // 127: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	179, // 128: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	172, // 129: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	172, // 130: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	164, // 131: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	172, // 132: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	161, // 133: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	160, // 134: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	191, // 135: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	163, // 136: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	64,  // 137: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	64,  // 138: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	172, // 139: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	172, // 140: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	162, // 141: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	171, // 142: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	168, // 143: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	165, // 144: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 145: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	166, // 146: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	172, // 147: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	170, // 148: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	170, // 149: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	170, // 150: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	172, // 151: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	180, // 152: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	175, // 153: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	173, // 154: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	172, // 155: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	171, // 156: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	169, // 157: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	173, // 158: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	172, // 159: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	167, // 160: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 161: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	176, // 162: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	172, // 163: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 164: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 165: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	122, // 166: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	178, // 167: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	177, // 168: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 169: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 170: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	184, // 171: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	192, // 172: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 173: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	192, // 174: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	192, // 175: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	194, // 176: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 177: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 178: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 179: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 180: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 181: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 182: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 183: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 184: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 185: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 186: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 187: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 188: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 189: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	126, // 190: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	128, // 191: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 192: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 193: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 194: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 195: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 196: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 197: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 198: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 199: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 200: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	123, // 201: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 202: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 203: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 204: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 205: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	159, // 206: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 207: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 208: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 209: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	130, // 210: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	182, // 211: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	111, // 212: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	113, // 213: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	115, // 214: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	117, // 215: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	118, // 216: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	79,  // 217: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 218: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 219: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 220: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 221: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	119, // 222: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	142, // 223: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	145, // 224: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	147, // 225: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	149, // 226: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 227: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 228: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 229: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 230: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 231: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 232: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 233: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 234: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 235: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 236: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 237: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 238: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 239: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	129, // 240: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 241: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 242: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 243: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 244: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 245: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 246: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 247: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 248: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 249: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	124, // 250: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 251: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 252: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 253: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 254: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	174, // 255: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 256: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 257: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 258: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	131, // 259: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	183, // 260: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	112, // 261: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	114, // 262: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	116, // 263: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	112, // 264: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	112, // 265: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	80,  // 266: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 267: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 268: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 269: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 270: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	120, // 271: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	143, // 272: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	146, // 273: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	148, // 274: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	150, // 275: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	227, // [227:276] is the sub-list for method output_type
-	178, // [178:227] is the sub-list for method input_type
-	177, // [177:178] is the sub-list for extension type_name
-	176, // [176:177] is the sub-list for extension extendee
-	0,   // [0:176] is the sub-list for field type_name
+	182, // 127: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	180, // 128: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	173, // 129: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	173, // 130: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	165, // 131: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	173, // 132: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	162, // 133: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	161, // 134: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	160, // 135: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	192, // 136: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	193, // 137: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	164, // 138: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	64,  // 139: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	64,  // 140: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	173, // 141: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	173, // 142: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	163, // 143: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	172, // 144: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	169, // 145: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	166, // 146: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 147: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	167, // 148: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	173, // 149: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	171, // 150: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	171, // 151: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	171, // 152: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	173, // 153: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	181, // 154: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	176, // 155: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	174, // 156: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	173, // 157: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	172, // 158: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	170, // 159: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	174, // 160: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	173, // 161: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	168, // 162: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 163: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	177, // 164: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	173, // 165: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 166: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 167: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	122, // 168: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	179, // 169: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	178, // 170: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 171: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 172: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	185, // 173: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	194, // 174: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 175: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	194, // 176: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	194, // 177: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	196, // 178: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 179: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 180: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 181: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 182: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 183: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 184: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 185: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 186: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 187: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 188: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 189: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 190: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 191: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	126, // 192: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	128, // 193: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 194: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 195: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 196: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 197: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 198: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 199: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 200: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 201: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 202: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	123, // 203: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 204: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 205: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 206: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 207: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	159, // 208: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 209: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 210: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 211: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	130, // 212: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	183, // 213: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	111, // 214: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	113, // 215: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	115, // 216: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	117, // 217: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	118, // 218: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	79,  // 219: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 220: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 221: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 222: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 223: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	119, // 224: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	142, // 225: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	145, // 226: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	147, // 227: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	149, // 228: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 229: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 230: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 231: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 232: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 233: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 234: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 235: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 236: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 237: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 238: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 239: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 240: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 241: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	129, // 242: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 243: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 244: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 245: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 246: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 247: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 248: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 249: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 250: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 251: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	124, // 252: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 253: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 254: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 255: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 256: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	175, // 257: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 258: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 259: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 260: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	131, // 261: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	184, // 262: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	112, // 263: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	114, // 264: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	116, // 265: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	112, // 266: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	112, // 267: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	80,  // 268: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 269: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 270: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 271: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 272: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	120, // 273: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	143, // 274: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	146, // 275: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	148, // 276: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	150, // 277: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	229, // [229:278] is the sub-list for method output_type
+	180, // [180:229] is the sub-list for method input_type
+	179, // [179:180] is the sub-list for extension type_name
+	178, // [178:179] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -16654,7 +16774,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   177,
+			NumMessages:   179,
 			NumExtensions: 1,
 			NumServices:   11,
 		},

@@ -1,0 +1,62 @@
+package machines
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"syncagent/internal/testkit"
+)
+
+// withCommand writes a services file with one mirror, and returns its name. The command notes its host and its label in the file
+// "runs", and does not end while the file "block-LABEL" exists.
+func (f *fleet) withCommand(label, settings string) string {
+	command := fmt.Sprintf("echo $HOST %s >>%s/runs; while test -e %[2]s/block-%[1]s; do sleep 0.1; done", label, f.top)
+	text := fmt.Sprintf(`"@blue": {mirrors: [{name: app, prefix: /p0, dir: '%s/{self}/srv/app', on_change: '%s', %s}]}`, f.top, command, settings)
+	must(f.t, os.WriteFile(f.top+"/services.yaml", []byte(text), 0o600))
+	return f.top + "/services.yaml"
+}
+
+// runs returns the labels of the commands that have begun on any host.
+func (f *fleet) runs() (labels []string) {
+	text, _ := os.ReadFile(f.top + "/runs")
+	for line := range strings.Lines(string(text)) {
+		labels = append(labels, strings.Fields(line)[1])
+	}
+	return labels
+}
+
+const failingProbe = "probe: 'false', hold: 200ms, timeout: 5s"
+
+func TestWaitOutlastsTheRollbackOfATrial(t *testing.T) {
+	testkit.Slow(t)
+	f := newFleet(t)
+	f.do("services", "apply", f.withCommand("old", ""), "--wait", "all")
+	must(t, os.Remove(f.top+"/runs"))
+	must(t, os.WriteFile(f.top+"/block-old", nil, 0o600))
+	f.do("services", "apply", f.withCommand("new", failingProbe))
+	f.eventually(func() string {
+		if !slices.Contains(f.runs(), "old") {
+			return "no host rolls back"
+		}
+		return ""
+	})
+	release := time.AfterFunc(3*time.Second, func() { _ = os.Remove(f.top + "/block-old") })
+	defer release.Stop()
+	f.do("put", "/p0/common", "during the rollback", "--wait", "all")
+
+	// The trial does not excuse an operator's stop that follows it.
+	for _, m := range f.hosts {
+		m.mu.Lock()
+		m.stop("syncagent-mirror@app", syscall.SIGTERM)
+		m.mu.Unlock()
+	}
+	code, out := f.hosts[0].run("", "put", "/p0/common", "after the stop", "--wait", "all", "--timeout", "25s")
+	if code != 7 || !strings.Contains(out, "the files stay as they are") || strings.Contains(out, "trial") {
+		t.Errorf("exit code %d: %s", code, out)
+	}
+}
