@@ -39,6 +39,8 @@ type Value struct {
 	Secret  bool        // only the owner may read it, unless its path has a mode
 	Shelter Shelter
 
+	Exported bool // `syncagent export` is known to have written the file, so it is meant as it is
+
 	// These are for the values of a file that is converted, such as an env file.
 	Recorded    bool   // the input records the mode of the value, or that it has none, so the mode of the file says nothing
 	FromPrivate uint16 // set: the file is private, and this is the mode for a path that has none

@@ -16,16 +16,17 @@ import (
 // Dir is an open directory whose files are values.
 type Dir struct {
 	tree
+	name   string
 	within *filter.Filter
 }
 
 // OpenDir opens a directory. With follow, its symbolic links are followed, wherever they lead.
 func OpenDir(name string, follow bool) (Dir, error) {
 	if follow {
-		return Dir{followed(name), &filter.Filter{}}, nil
+		return Dir{followed(name), name, &filter.Filter{}}, nil
 	}
 	root, err := os.OpenRoot(name)
-	return Dir{root, &filter.Filter{}}, err
+	return Dir{root, name, &filter.Filter{}}, err
 }
 
 // Within returns the part of the directory that a filter selects. The rest is not opened.
@@ -75,6 +76,7 @@ func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error
 		}
 		return d.File(name, func(v *Value) error {
 			v.Shelter = shelter(name)
+			v.Exported = v.Shelter.Export
 			return fn(v)
 		})
 	})

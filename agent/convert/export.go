@@ -131,11 +131,21 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	if e.GetExpires() != nil {
 		h.PAXRecords[expiryRecord] = expiryOf(e)
 	}
+	var small []byte // the content, if it may be a Git LFS pointer
+	if h.Size < lfsLimit {
+		small = make([]byte, h.Size)
+		if _, err := io.ReadFull(value, small); err != nil {
+			return err
+		}
+		value = io.MultiReader(bytes.NewReader(small), value)
+	}
 	switch {
 	case e.Mode == nil:
 		h.PAXRecords["comment"] = NoMode
 	case h.Mode == 0o775, h.Mode == 0o777:
 		h.PAXRecords["comment"] = chosenMode
+	case path.Base(name) == gitModules, IsLFSPointer(small):
+		h.PAXRecords["comment"] = exported
 	}
 	if err := t.tar.WriteHeader(h); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"syncagent/internal/record"
@@ -21,6 +22,9 @@ const NoMode = "syncagent: no mode"
 // chosenMode is the comment of a file whose mode an import would take for that of a umask or of a disk.
 const chosenMode = "syncagent: chosen mode"
 
+// exported is the comment of any other file of an export that an import would take for a sign of an incomplete git checkout.
+const exported = "syncagent: exported"
+
 const tarBlock = 512
 
 func isTar(s *start) bool {
@@ -31,13 +35,14 @@ func isTar(s *start) bool {
 // readTar reads one archive or several that were concatenated. It reads to the end of the input, to see whether that is
 // complete.
 func readTar(in *bufio.Reader, fn func(*Value) error) error {
+	submodules := newArchivedSubmodules()
 	for {
-		if err := readArchive(in, fn); err != nil {
+		if err := readArchive(in, submodules, fn); err != nil {
 			return err
 		}
 		err := skipPadding(in)
 		if errors.Is(err, io.EOF) {
-			return nil
+			return submodules.report(fn)
 		}
 		if err != nil {
 			return at("tar", err)
@@ -65,7 +70,7 @@ func skipPadding(in *bufio.Reader) error {
 	return fmt.Errorf("more than %d MiB of zeros follow the end of the archive", maxPadding>>20)
 }
 
-func readArchive(in io.Reader, fn func(*Value) error) error {
+func readArchive(in io.Reader, submodules *archivedSubmodules, fn func(*Value) error) error {
 	read := &position{in: in}
 	t := tar.NewReader(read)
 	dirs := map[string]fs.FileMode{} // those that shut somebody out; they come before their files
@@ -87,6 +92,10 @@ func readArchive(in io.Reader, fn func(*Value) error) error {
 		}
 		if v := member(t, h); v != nil {
 			v.Shelter = shelterOf(v.Name, func(dir string) fs.FileMode { return cmp.Or(dirs[dir], 0o755) })
+			v.Exported = v.Shelter.Export || slices.Contains([]string{NoMode, chosenMode, exported}, h.PAXRecords["comment"])
+			if err := submodules.add(v); err != nil {
+				return err
+			}
 			if err := fn(v); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"syncagent/agent/api"
 	"syncagent/internal/ioerr"
 )
 
@@ -31,7 +32,8 @@ type walked struct {
 }
 
 // walk calls fn for every selected regular file below a directory, depth first, names ascending, and with an error for everything that
-// is neither file nor directory or cannot be read. That need not be selected itself, since selected files may lie behind it.
+// is neither file nor directory, cannot be read, or is a git submodule without its files. That need not be selected itself, since
+// selected files may lie behind it.
 func (d Dir) walk(fn func(name string, err error) error) error {
 	dirs := []*walked{{name: "."}}
 	nestedLinks := 0
@@ -47,6 +49,17 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 				return err
 			}
 			continue
+		}
+		for _, name := range d.missingSubmodules(dir.name, entries) {
+			if name == "." {
+				return api.Errorf("held", "the directory is %v", ErrSubmodule)
+			}
+			if d.within.SkipsDir(name) {
+				continue
+			}
+			if err := fn(name, ErrSubmodule); err != nil {
+				return err
+			}
 		}
 		var below []*walked
 		for _, e := range entries {

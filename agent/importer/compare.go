@@ -114,6 +114,9 @@ func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error
 	if err != nil {
 		return i.unreadable(path, v, err)
 	}
+	if i.leavesOutPointer(v, small) {
+		return i.skip(path, v.Name, convert.ErrLFSPointer)
+	}
 	i.empty = false
 	i.census.add(path)
 	if large != nil {

@@ -64,6 +64,9 @@ type Importer struct {
 	unseen  map[string]error    // by name, what may hide selected files, and why; only with --delete
 	remarks map[string]remarked // what was left out because nobody misses it
 
+	unfetched    batch.Named // of skipped, the missing git submodules and the Git LFS pointers
+	firstPointer string      // of these; may be empty
+
 	intent       intent          // only with --wait
 	unwritten    unwritten       // only with --diff
 	plannedLarge map[string]bool // the large files that a dry run would write, for the sake of hard links
@@ -205,7 +208,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 // mirrors. The remark says what such a file is, if the user should know.
 func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark string) {
 	name := strings.TrimPrefix(v.Name, "/")
-	if i.own.Skips("/"+name) || !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
+	if i.own.Skips("/"+name) || !i.filter.Takes(name) || i.excludesSubmodule(v) || strings.Contains("/"+name, "/.syncagent") {
 		return false, ""
 	}
 	if i.leavesOutCopy(ctx, v) {
@@ -250,8 +253,14 @@ func (i *Importer) skip(path, name string, err error) error {
 	}
 	i.report.Skipped++
 	i.skipped = append(i.skipped, path)
-	if errors.Is(err, convert.ErrLink) {
+	switch {
+	case errors.Is(err, convert.ErrLink):
 		i.links++
+	case errors.Is(err, convert.ErrSubmodule):
+		i.unfetched.Add(path)
+	case errors.Is(err, convert.ErrLFSPointer):
+		i.unfetched.Add(path)
+		i.firstPointer = cmp.Or(i.firstPointer, path)
 	}
 	i.User.LeftOut(name, err)
 	return nil
@@ -285,7 +294,7 @@ func (i *Importer) whyLeftOut() string {
 	if i.links > 0 && !i.stream {
 		hint += "\nto import what the links lead to, add --follow-links"
 	}
-	return hint
+	return hint + i.gitHints()
 }
 
 // remarked counts the files that were left out for one reason.

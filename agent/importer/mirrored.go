@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"syncagent/agent/api"
 	"syncagent/agent/batch"
@@ -61,11 +60,7 @@ func (i *Importer) originOf(v *convert.Value, path string) (origin string, runni
 func (i *Importer) mirroredError() error {
 	hint := "move them out of the directory; to publish one on purpose, copy it into a directory where no template or mirror has written it"
 	if !i.collects { // a rollout has no patterns
-		include := strings.Join(i.includeFlags(i.refused.mirroredPaths), " ")
-		if len(i.Include) == 0 {
-			include = "--include '**' " + include
-		}
-		hint = "leave them out with --exclude; to publish them on purpose, add `" + include + "`"
+		hint = "leave them out with --exclude; to publish them on purpose, add `" + i.alsoInclude(i.refused.mirroredPaths) + "`"
 	}
 	return api.Errorf("held", "all who may read %s would get the values of other paths in these files: %s", i.prefix, i.refused.mirrored).
 		WithHint("%s", hint)

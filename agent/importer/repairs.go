@@ -30,9 +30,23 @@ func (i *Importer) importAgain(r batch.Repair, quotedFlags []string) string {
 // includeFlags returns the flags that select exactly these paths.
 func (i *Importer) includeFlags(paths []string) (flags []string) {
 	for _, path := range paths {
-		flags = append(flags, "--include", shell.Quote(filter.Exactly(record.Relative(i.prefix, path), i.prefix, i.source)))
+		flags = append(flags, "--include", i.quotedPattern(path))
 	}
 	return flags
+}
+
+// alsoInclude returns the flags that name these paths in addition to what the import selects.
+func (i *Importer) alsoInclude(paths []string) string {
+	flags := strings.Join(i.includeFlags(paths), " ")
+	if len(i.Include) == 0 {
+		return "--include '**' " + flags
+	}
+	return flags
+}
+
+// quotedPattern returns the pattern for exactly one path, quoted for a shell.
+func (i *Importer) quotedPattern(path string) string {
+	return shell.Quote(filter.Exactly(record.Relative(i.prefix, path), i.prefix, i.source))
 }
 
 // selectionFlags returns the flags that select what this import selects.

@@ -149,7 +149,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if err == nil {
 		w.NoteResult()
 	}
-	if !o.watch {
+	if !o.watch || i.LeftOutUnfetched() { // the mirror of --watch would publish the pointers
 		return err
 	}
 	return o.push(ctx, env, prefix, source, o.Include, slices.Concat(i.Exclude, i.CopyPatterns()))

@@ -138,7 +138,13 @@ func (v *values) rehearse(ctx context.Context, s importer.Session, differ import
 }
 
 // asSettings rewrites the flags in the hints of an import as the settings of a directory.
-var asSettings = strings.NewReplacer("add --follow-links", "set follow_links: true", "add --make-private", "set make_private: true")
+var asSettings = strings.NewReplacer(
+	"add --follow-links", "set follow_links: true",
+	"add --make-private", "set make_private: true",
+	"add --exclude ", "add to exclude: ",
+	"add --include '**' --include ", "add to include: '**' and ",
+	"add --include ", "add to include: ",
+)
 
 // inDirectory says in an error which directory it is about. It returns nil for nil.
 func inDirectory(d *directory, err error) error {

@@ -1,0 +1,175 @@
+package convert
+
+import (
+	"bytes"
+	"errors"
+	"hash/maphash"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"syncagent/internal/lazyregexp"
+)
+
+// An archive or a checkout of a git repository can be incomplete in two ways: a submodule has no files, or a file holds a Git LFS
+// pointer instead of its content. Only file contents tell that here, so git need not be installed.
+
+// The reasons why such a path is left out.
+var (
+	ErrSubmodule  = errors.New("a git submodule without its files; use a checkout in which you have run `git submodule update --init --recursive`")
+	ErrLFSPointer = errors.New("a Git LFS pointer in place of the file; use a checkout in which you have run `git lfs pull`")
+)
+
+// The format of a pointer is defined in https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md.
+const (
+	lfsLimit     = 1024 // a pointer has fewer bytes
+	lfsVersion   = "version https://git-lfs.github.com/spec/v1\n"
+	lfsOtherKeys = `(?:[a-z0-9.-]+ .*\n)*`
+)
+
+var lfsKeys = lazyregexp.New(`^` + lfsOtherKeys + `oid sha256:[0-9a-f]{64}\n` + lfsOtherKeys + `size [0-9]+\n` + lfsOtherKeys + `$`)
+
+// IsLFSPointer reports whether the whole content of a file is a Git LFS pointer.
+func IsLFSPointer(content []byte) bool {
+	keys, found := bytes.CutPrefix(content, []byte(lfsVersion))
+	return found && len(content) < lfsLimit && lfsKeys().Match(keys)
+}
+
+// gitModules is the file that lists the submodules below its directory.
+const gitModules = ".gitmodules"
+
+// maxGitModules is how many bytes of that file are read. It is enough for thousands of submodules.
+const maxGitModules = 1 << 20
+
+var (
+	// pathSetting matches a line "path = VALUE" in the syntax of git config. Outside of quotes, # and ; begin a comment.
+	pathSetting = lazyregexp.New(`(?im)^[ \t]*(?:\[.*\][ \t]*)?path[ \t]*=((?:\\.|"(?:\\.|[^"\\\n])*"|[^"\\#;\n])*)`)
+	unquotePath = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\t`, "\t", `\n`, "\n", `"`, "")
+)
+
+// submodulesIn returns the paths that the .gitmodules of a directory lists, each joined to that directory.
+func submodulesIn(dir string, content []byte) (names []string) {
+	for _, match := range pathSetting().FindAllSubmatch(content, -1) {
+		name := path.Clean(unquotePath.Replace(string(bytes.TrimSpace(match[1]))))
+		if name != "." && filepath.IsLocal(name) {
+			names = append(names, path.Join(dir, name))
+		}
+	}
+	return names
+}
+
+// readSubmodules is submodulesIn for a directory of a tree. It returns nothing if the file cannot be read.
+func readSubmodules(t tree, dir string) []string {
+	f, _, err := openRegular(t, path.Join(dir, gitModules))
+	if err != nil {
+		return nil
+	}
+	defer f.Close() //nolint:errcheck // read only
+
+	content, _ := io.ReadAll(io.LimitReader(f, maxGitModules)) // an import that selects the file reports the error
+	return submodulesIn(dir, content)
+}
+
+// submodulesFromAbove returns the submodules in a directory that its parents list, up to the top of the checkout. The names are
+// relative to the directory, so "." means that it is a submodule itself.
+func submodulesFromAbove(name string) (names []string) {
+	start, err := filepath.Abs(name)
+	if err == nil {
+		start, err = filepath.EvalSymlinks(start)
+	}
+	if err != nil { // reading the directory reports it
+		return nil
+	}
+	for dir := start; dir != "/" && !isCheckout(dir); {
+		dir = filepath.Dir(dir)
+		for _, listed := range readSubmodules(followed(dir), ".") {
+			relative, err := filepath.Rel(start, filepath.Join(dir, listed))
+			if err == nil && filepath.IsLocal(relative) {
+				names = append(names, relative)
+			}
+		}
+	}
+	return names
+}
+
+func isCheckout(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, ".git"))
+	return err == nil
+}
+
+// missingSubmodules returns the submodules without files that one directory of a walk lists. The patterns need not select its
+// .gitmodules. An export has no submodules: there, that file is a value like any other.
+func (d Dir) missingSubmodules(dir string, entries []fs.DirEntry) (names []string) {
+	if dir == "." {
+		names = submodulesFromAbove(d.name)
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == gitModules }) {
+		names = append(names, readSubmodules(d, dir)...)
+	}
+	if len(names) == 0 || d.Shelter(".").Export {
+		return nil
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), d.hasFiles)
+}
+
+// hasFiles reports whether a name is a file or has one below it, apart from .git. Anything unreadable counts as a file, because the
+// walk reports it.
+func (d Dir) hasFiles(name string) bool {
+	entries, err := (&walked{name: name}).read(d)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() != ".git" && (!e.IsDir() || d.hasFiles(path.Join(name, e.Name())))
+	})
+}
+
+// archivedSubmodules finds the submodules without files in an archive. Its .gitmodules may come before or after their files.
+type archivedSubmodules struct {
+	listed []string
+	seed   maphash.Seed
+	filled map[uint64]bool // the hashes of the directories that have a file, apart from .git
+}
+
+func newArchivedSubmodules() *archivedSubmodules {
+	return &archivedSubmodules{seed: maphash.MakeSeed(), filled: map[uint64]bool{}}
+}
+
+// add notes a member of the archive. Its content can still be read afterwards.
+func (a *archivedSubmodules) add(v *Value) error {
+	if strings.Contains("/"+v.Name+"/", "/.git/") {
+		return nil
+	}
+	dir := path.Dir(v.Name)
+	if v.LeftOut != nil { // a link in place of a submodule is reported once, as a link
+		dir = v.Name
+	}
+	for ; !a.hasFiles(dir); dir = path.Dir(dir) {
+		a.filled[maphash.String(a.seed, dir)] = true
+	}
+	if path.Base(v.Name) != gitModules || v.Content == nil || v.Exported {
+		return nil
+	}
+	content, err := io.ReadAll(io.LimitReader(v.Content, maxGitModules))
+	v.Content = io.MultiReader(bytes.NewReader(content), v.Content)
+	a.listed = append(a.listed, submodulesIn(path.Dir(v.Name), content)...)
+	return err
+}
+
+func (a *archivedSubmodules) hasFiles(dir string) bool { return a.filled[maphash.String(a.seed, dir)] }
+
+// report calls fn for each submodule without files. Call it at the end of the input.
+func (a *archivedSubmodules) report(fn func(*Value) error) error {
+	slices.Sort(a.listed)
+	for _, name := range slices.DeleteFunc(slices.Compact(a.listed), a.hasFiles) {
+		if err := fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: ErrSubmodule}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package convert
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestOnlyTheExactFormatIsAnLFSPointer(t *testing.T) {
+	oid := "oid sha256:" + strings.Repeat("4d", 32) + "\n"
+	pointer := lfsVersion + oid + "size 12\n"
+	for content, want := range map[string]bool{
+		pointer: true,
+		lfsVersion + "ext-0-foo sha256:ff\n" + oid + "size 12\n": true,
+
+		"":                                     false,
+		lfsVersion + oid:                       false,
+		lfsVersion + "size 12\n":               false,
+		"An example:\n" + pointer:              false,
+		pointer + "\nThat is a pointer.\n":     false,
+		pointer + strings.Repeat("x y\n", 256): false,
+	} {
+		if got := IsLFSPointer([]byte(content)); got != want {
+			t.Errorf("%q: got %v, want %v", content, got, want)
+		}
+	}
+}
+
+func TestPathsOfSubmodules(t *testing.T) {
+	for text, want := range map[string][]string{
+		"[submodule \"a\"]\n\tpath = a/b\n\turl = ../path=x\n[submodule \"c\"]\n\tpath = c": {"top/a/b", "top/c"},
+
+		"\tPath=my theme/ # why\r\n":    {"top/my theme"},
+		`path = "c# \"x\" " ; why`:      {`top/c# "x" `},
+		`[submodule "a"] path = a`:      {"top/a"},
+		"# path = a\npathname = b":      nil,
+		"path = ../a\npath = /a\npath=": nil,
+	} {
+		if got := submodulesIn("top", []byte(text)); !slices.Equal(got, want) {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestDirectoryAndArchiveLackTheSameSubmodules(t *testing.T) {
+	top := t.TempDir()
+	for name, content := range map[string]string{
+		".gitmodules":      "path = absent\npath = cloned\npath = full\npath = -early\n",
+		"-early/deep/file": "", // it comes before .gitmodules
+		"cloned/.git":      "gitdir: ../.git/modules/cloned",
+		"full/.gitmodules": "path = nested",
+		"full/nested.txt":  "",
+	} {
+		name = filepath.Join(top, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	dir, err := OpenDir(top, true)
+	if err := errors.Join(err, w.AddFS(os.DirFS(top)), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for kind, read := range map[string]func(func(*Value) error) error{
+		"directory": dir.Read,
+		"archive":   func(fn func(*Value) error) error { return Read(&archive, "tar", fn) },
+	} {
+		var missing []string
+		err := read(func(v *Value) error {
+			if errors.Is(v.LeftOut, ErrSubmodule) {
+				missing = append(missing, v.Name)
+			}
+			return nil
+		})
+		if want := []string{"absent", "cloned", "full/nested"}; err != nil || !slices.Equal(missing, want) {
+			t.Errorf("%s: got %q, %v, want %q", kind, missing, err, want)
+		}
+	}
+}
