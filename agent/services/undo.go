@@ -32,6 +32,8 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 	}
 	var stale []string // destinations whose application may have loaded something else
 	var states []mirror.StateDir
+	records := map[string]mirror.SettingsTrial{} // by destination
+	touched := false                             // the trial may have changed a file of some destination
 	for _, destination := range slices.Backward(t.Destinations) {
 		state := stateOf(destination)
 		tried, err := state.Trial()
@@ -49,13 +51,15 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 		for _, why := range restored.Left {
 			h.env.Log.Warn("%v", why)
 		}
+		touched = touched || restored.Touched || restored.Changed
+		records[destination] = tried
 		if err != nil || needsReload(tried, restored) {
 			stale = append(stale, destination)
 		}
 	}
 	h.removeDirs(states)
 	for _, destination := range slices.Backward(stale) {
-		if err := h.reload(ctx, t, destination); err != nil {
+		if err := h.reload(ctx, t, destination, records[destination], touched); err != nil {
 			return err
 		}
 	}
@@ -107,26 +111,41 @@ func (h *host) keepEdits(old, refused *Definition) error {
 
 // needsReload reports whether files have come back, or a command may have run during the trial.
 func needsReload(tried mirror.SettingsTrial, restored mirror.Restored) bool {
-	commandsHadTheirTurn := tried.Verdict.Result != progress.ResultUnknown && tried.Verdict.Failure != progress.FailureCheck
-	return restored.Changed || commandsHadTheirTurn && (restored.Touched || tried.Load)
+	return restored.Changed || (commandsHadTheirTurn(tried) && (restored.Touched || tried.Load))
 }
 
-// reload runs the commands of a destination for its restored files. Those of the refused service, if there is one, run once,
+func commandsHadTheirTurn(tried mirror.SettingsTrial) bool {
+	return tried.Verdict.Result != progress.ResultUnknown && tried.Verdict.Failure != progress.FailureCheck
+}
+
+// needsRepeat reports whether the commands of a refused service have to run for the restored files. Those of the old service cannot stand
+// in for them, since they may serve another application. But a needless run restarts the same application twice, so there is none if
+// they have never started, or have finished with the very files that are in place now. Touched says that the trial may have changed a
+// file of any service: an application may read those of several.
+func needsRepeat(tried mirror.SettingsTrial, started, touched bool) bool {
+	if !started && !commandsHadTheirTurn(tried) { // the verdict counts too, because 0.9.0 records no starts
+		return false
+	}
+	return touched || !tried.Final // before a final verdict, the stop of the service may have interrupted a command
+}
+
+// reload runs the commands of a destination for its restored files. Those of the refused service run at most once (see needsRepeat),
 // since they may be what has failed. Those of the old one are repeated by its service until they succeed.
 //
 // An old service with a restart lock runs them itself, so that it keeps the lock until its probe has passed. A frozen one cannot.
 //
 // Under a lock, a command skips the check only if the trial has started one of this service, which may have taken the application down.
 // Otherwise the application still runs, and the check may have failed because another member is down.
-func (h *host) reload(ctx context.Context, t *trial, destination string) error {
+func (h *host) reload(ctx context.Context, t *trial, destination string, tried mirror.SettingsTrial, touched bool) error {
 	old, refused := keeperOf(t.Old, destination), keeperOf(t.New, destination)
 	started, err := stateOf(destination).HasLoaded()
 	if err != nil {
 		h.env.Log.Warn("it is not known whether the trial has started a command for %s: %v", destination, err)
 	}
+	repeat := err != nil || needsRepeat(tried, started, touched)
 	isLocked := func(d *Definition) bool { return d != nil && d.Lock() != "" }
 	needsCheck := !started && (isLocked(old) || isLocked(refused))
-	if refused != nil && !needsCheck && (old == nil || !old.hasCommandsOf(refused)) && h.mayRun(ctx, t, refused) {
+	if repeat && refused != nil && !needsCheck && (old == nil || !old.hasCommandsOf(refused)) && h.mayRun(ctx, t, refused) {
 		if err := refused.runCommands(ctx); err != nil {
 			h.env.Log.Warn("the command of the refused %s fails with the earlier files, too", refused)
 		}

@@ -16,7 +16,7 @@ import (
 // "runs", and does not end while the file "block-LABEL" exists.
 func (f *fleet) withCommand(label, settings string) string {
 	command := fmt.Sprintf("echo $HOST %s >>%s/runs; while test -e %[2]s/block-%[1]s; do sleep 0.1; done", label, f.top)
-	text := fmt.Sprintf(`"@blue": {mirrors: [{name: app, prefix: /p0, dir: '%s/{self}/srv/app', on_change: '%s', %s}]}`, f.top, command, settings)
+	text := fmt.Sprintf(`"@blue": {mirrors: [{name: app, dir: '%s/{self}/srv/app', on_change: '%s', %s}]}`, f.top, command, settings)
 	must(f.t, os.WriteFile(f.top+"/services.yaml", []byte(text), 0o600))
 	return f.top + "/services.yaml"
 }
@@ -35,10 +35,10 @@ const failingProbe = "probe: 'false', hold: 200ms, timeout: 5s"
 func TestWaitOutlastsTheRollbackOfATrial(t *testing.T) {
 	testkit.Slow(t)
 	f := newFleet(t)
-	f.do("services", "apply", f.withCommand("old", ""), "--wait", "all")
+	f.do("services", "apply", f.withCommand("old", "prefix: /p0"), "--wait", "all")
 	must(t, os.Remove(f.top+"/runs"))
 	must(t, os.WriteFile(f.top+"/block-old", nil, 0o600))
-	f.do("services", "apply", f.withCommand("new", failingProbe))
+	f.do("services", "apply", f.withCommand("new", failingProbe+", prefix: /p0"))
 	f.eventually(func() string {
 		if !slices.Contains(f.runs(), "old") {
 			return "no host rolls back"
@@ -58,5 +58,26 @@ func TestWaitOutlastsTheRollbackOfATrial(t *testing.T) {
 	code, out := f.hosts[0].run("", "put", "/p0/common", "after the stop", "--wait", "all", "--timeout", "25s")
 	if code != 7 || !strings.Contains(out, "the files stay as they are") || strings.Contains(out, "trial") {
 		t.Errorf("exit code %d: %s", code, out)
+	}
+}
+
+// The refused command runs in a rollback only if it may have loaded files that are gone now.
+func TestRollbackRepeatsARefusedCommandOnlyForOtherFiles(t *testing.T) {
+	testkit.Slow(t)
+	for _, c := range []struct{ name, settings, want string }{
+		{"no file has changed", failingProbe + ", prefix: /p0", "new old"},
+		{"the check has refused files in place", "check: 'false', check_in_place: true, prefix: /p1", "old"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			f := newFleet(t)
+			f.do("services", "apply", f.withCommand("old", "prefix: /p0"), "--wait", "all")
+			must(t, os.Remove(f.top+"/runs"))
+			if code, out := f.hosts[0].run("", "services", "apply", f.withCommand("new", c.settings), "--wait", "all", "--timeout", "2m"); code != 7 {
+				t.Fatalf("exit code %d: %s", code, out)
+			}
+			if got := strings.Join(f.runs(), " "); got != c.want {
+				t.Errorf("the commands that have run are %q, want %q", got, c.want)
+			}
+		})
 	}
 }
