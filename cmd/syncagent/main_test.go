@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -21,14 +23,23 @@ import (
 var long = flag.Bool("long", false, "do not build the program: run the test binary in its place, with the race detector if it has it")
 
 // built replaces the program that testscript put into PATH, a copy of the test binary, by one as users have it. The scripts
-// start hundreds of processes, and with the race detector each costs three times as much.
+// start hundreds of processes, and with the race detector each costs three times as much. Without it, the quick tests keep the
+// copy, since linking the program would be a fifth of their time.
 var built = sync.OnceValue(func() error {
+	if *long || (testing.Short() && !hasRaceDetector()) {
+		return nil
+	}
 	file, err := exec.LookPath("syncagent")
-	if err == nil && !*long {
+	if err == nil {
 		_, err = process.Build(filepath.Dir(file), "")
 	}
 	return err
 })
+
+func hasRaceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
 
 // quickExit keeps programs with the race detector from sleeping for a second before they exit.
 const quickExit = "atexit_sleep_ms=0"

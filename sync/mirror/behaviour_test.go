@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"syncagent/internal/progress"
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -296,6 +297,7 @@ func TestG8_ReaderSeesWholeVersionsOnly(t *testing.T) {
 
 // An attacker who may write in the mirror swaps directories for links to the outside, as fast as possible.
 func TestG8_SymlinkAttackTouchesNothingOutside(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	b := newBench(t)
 	outside := t.TempDir()

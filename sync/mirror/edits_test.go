@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/plan"
 )
 
@@ -42,6 +43,7 @@ func TestUndoSearch(t *testing.T) {
 }
 
 func TestEveryKindOfEditStaysIfTheCheckNeedsIt(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	edits := map[string]func(file string) error{
 		"removal": os.Remove,

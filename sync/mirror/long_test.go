@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -23,6 +24,7 @@ var (
 // A certificate and its key are rotated together 100 times a second, and read all the time. Nobody who takes both from
 // one version ever has a mismatch; with plain renames one is possible between the two.
 func TestG8_CertificateAndKeyRotatedTogether(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
 		t.Run(string(swap), func(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/internal/testkit"
 )
 
 // pushBench is a bench whose mirror goes the other way.
@@ -170,6 +172,7 @@ func TestRunPushesLocalChangesAtOnce(t *testing.T) {
 // Somebody swaps a directory for a link to a secret place all the time: nothing of it gets into the source, and nothing
 // outside is touched.
 func TestG8_LinksAreNotFollowedIntoTheSource(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for _, mode := range []Mode{ModePush, ModeBoth} {
 		b := pushBench(t, mode)

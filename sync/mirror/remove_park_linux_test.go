@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"syncagent/internal/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )
@@ -195,6 +196,7 @@ func TestDirectoryOfOthersReturnsAfterAFileHadItsName(t *testing.T) {
 }
 
 func TestChangedDirectoryStaysWithoutFiles(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	setUps := maps.Clone(dirSetups)
 	delete(setUps, "setuid") // it means nothing on a directory, and a swap drops it
