@@ -20,7 +20,8 @@ import (
 
 // The reasons why such a path is left out.
 var (
-	ErrSubmodule  = errors.New("a git submodule without its files; use a checkout in which you have run `git submodule update --init --recursive`")
+	ErrSubmodule = errors.New("a git submodule without its files; use a checkout in which you have run " +
+		"`git submodule update --init --recursive`, or remove an outdated entry from .gitmodules")
 	ErrLFSPointer = errors.New("a Git LFS pointer in place of the file; use a checkout in which you have run `git lfs pull`")
 )
 
@@ -103,12 +104,14 @@ func isCheckout(dir string) bool {
 
 // missingSubmodules returns the submodules without files that one directory of a walk lists. The patterns need not select its
 // .gitmodules. An export has no submodules: there, that file is a value like any other.
-func (d Dir) missingSubmodules(dir string, entries []fs.DirEntry) (names []string) {
-	if dir == "." {
-		names = submodulesFromAbove(d.name)
+func (d Dir) missingSubmodules(dir *walked, entries []fs.DirEntry) (names []string) {
+	if dir.parent == nil || dir.isLink { // the walk has not passed the real parents of this directory
+		for _, name := range submodulesFromAbove(filepath.Join(d.name, dir.name)) {
+			names = append(names, path.Join(dir.name, name))
+		}
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == gitModules }) {
-		names = append(names, readSubmodules(d, dir)...)
+		names = append(names, readSubmodules(d, dir.name)...)
 	}
 	if len(names) == 0 || d.Shelter(".").Export {
 		return nil

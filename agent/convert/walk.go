@@ -27,6 +27,7 @@ func (e UnlistedError) Unwrap() error { return e.error }
 type walked struct {
 	name   string
 	parent *walked     // nil at the top
+	isLink bool        // its name is a symbolic link
 	linked bool        // the way to it has a symbolic link
 	info   fs.FileInfo // set when it is read
 }
@@ -50,7 +51,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			}
 			continue
 		}
-		for _, name := range d.missingSubmodules(dir.name, entries) {
+		for _, name := range d.missingSubmodules(dir, entries) {
 			if name == "." {
 				return api.Errorf("held", "the directory is %v", ErrSubmodule)
 			}
@@ -77,7 +78,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 				return errorf("its links to directories lead to more than %d further ones, such as %q", maxNestedLinks, name).
 					WithHint("leave out the directories that link to each other with --exclude")
 			case err == nil && kind.IsDir():
-				below = append(below, &walked{name: name, parent: dir, linked: dir.linked || isLink})
+				below = append(below, &walked{name: name, parent: dir, isLink: isLink, linked: dir.linked || isLink})
 				continue
 			case err == nil && !kind.IsRegular():
 				err = Irregular(kind)

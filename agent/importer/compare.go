@@ -114,7 +114,7 @@ func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error
 	if err != nil {
 		return i.unreadable(path, v, err)
 	}
-	if i.leavesOutPointer(v, small) {
+	if isPointer(v, small) {
 		return i.skip(path, v.Name, convert.ErrLFSPointer)
 	}
 	i.empty = false

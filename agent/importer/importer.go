@@ -64,8 +64,7 @@ type Importer struct {
 	unseen  map[string]error    // by name, what may hide selected files, and why; only with --delete
 	remarks map[string]remarked // what was left out because nobody misses it
 
-	unfetched    batch.Named // of skipped, the missing git submodules and the Git LFS pointers
-	firstPointer string      // of these; may be empty
+	unfetched batch.Named // of skipped, the missing git submodules and the Git LFS pointers
 
 	intent       intent          // only with --wait
 	unwritten    unwritten       // only with --diff
@@ -256,11 +255,8 @@ func (i *Importer) skip(path, name string, err error) error {
 	switch {
 	case errors.Is(err, convert.ErrLink):
 		i.links++
-	case errors.Is(err, convert.ErrSubmodule):
+	case errors.Is(err, convert.ErrSubmodule), errors.Is(err, convert.ErrLFSPointer):
 		i.unfetched.Add(path)
-	case errors.Is(err, convert.ErrLFSPointer):
-		i.unfetched.Add(path)
-		i.firstPointer = cmp.Or(i.firstPointer, path)
 	}
 	i.User.LeftOut(name, err)
 	return nil

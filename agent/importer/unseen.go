@@ -9,8 +9,8 @@ import (
 	"syncagent/internal/record"
 )
 
-// A pattern such as *.pem does not select a link or an unreadable directory, but may select files behind it. These are *unseen*. Most
-// such places hold nothing of interest, so they count as left out only if --delete would remove a value there.
+// A pattern such as *.pem does not select a link, a missing submodule or an unreadable directory, but may select files behind it. These are
+// *unseen*. Most such places hold nothing of interest, so they count as left out only if --delete would remove a value there.
 
 // mayHide reports whether the patterns do not select a value, but may select unseen files behind it.
 func (i *Importer) mayHide(v *convert.Value) bool {
@@ -25,7 +25,8 @@ func (i *Importer) noteUnseen(v *convert.Value) {
 		i.unseen[name] = v.LeftOut
 	}
 	missed := filter.LeftOut(name) == "" && !strings.Contains("/"+name, "/.syncagent")
-	if missed && errors.As(v.LeftOut, new(convert.UnlistedError)) {
+	isDir := errors.As(v.LeftOut, new(convert.UnlistedError)) || errors.Is(v.LeftOut, convert.ErrSubmodule)
+	if missed && isDir && !i.excludesSubmodule(v) {
 		i.User.Warn("cannot read the directory %q, which may have files that --include selects: %v", name, v.LeftOut)
 	}
 }

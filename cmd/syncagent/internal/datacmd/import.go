@@ -149,7 +149,11 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if err == nil {
 		w.NoteResult()
 	}
-	if !o.watch || i.LeftOutUnfetched() { // the mirror of --watch would publish the pointers
+	if !o.watch {
+		return err
+	}
+	if i.LeftOutUnfetched() { // the mirror of --watch would publish the pointers
+		env.Note("not watching %s, because files from git are missing", source)
 		return err
 	}
 	return o.push(ctx, env, prefix, source, o.Include, slices.Concat(i.Exclude, i.CopyPatterns()))

@@ -142,8 +142,6 @@ var asSettings = strings.NewReplacer(
 	"add --follow-links", "set follow_links: true",
 	"add --make-private", "set make_private: true",
 	"add --exclude ", "add to exclude: ",
-	"add --include '**' --include ", "add to include: '**' and ",
-	"add --include ", "add to include: ",
 )
 
 // inDirectory says in an error which directory it is about. It returns nil for nil.
