@@ -192,7 +192,11 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 			return err
 		}
 		if total == 1 && prefix != "/" && !above[prefix] {
-			return cli.Usagef("%s is one value, not a prefix", prefix).WithHint("`syncagent get %s > FILE` writes it to a file", shell.Quote(prefix))
+			hint := fmt.Sprintf("`syncagent get %s > FILE` writes it to a file", shell.Quote(prefix))
+			if o.backup != "" { // get would read the present value
+				hint = fmt.Sprintf("export %s, which contains it", shell.Quote(path.Dir(prefix)))
+			}
+			return cli.Usagef("%s is one value, not a prefix", prefix).WithHint("%s", hint)
 		}
 	}
 	out, err := openExport(env, dest, as)
