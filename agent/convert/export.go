@@ -144,7 +144,7 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 		h.PAXRecords["comment"] = NoMode
 	case h.Mode == 0o775, h.Mode == 0o777:
 		h.PAXRecords["comment"] = chosenMode
-	case path.Base(name) == gitModules, IsLFSPointer(small):
+	case IsLFSPointer(small):
 		h.PAXRecords["comment"] = exported
 	}
 	if err := t.tar.WriteHeader(h); err != nil {

@@ -3,6 +3,7 @@ package convert
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"io"
 	"io/fs"
@@ -24,6 +25,10 @@ var (
 		"`git submodule update --init --recursive`, or remove an outdated entry from .gitmodules")
 	ErrLFSPointer = errors.New("a Git LFS pointer in place of the file; use a checkout in which you have run `git lfs pull`")
 )
+
+// ErrAbsentSubmodule is ErrSubmodule without the empty directory that git makes for one. Its .gitmodules may be outdated or part of
+// vendored code, or a copy of the checkout may have dropped empty directories.
+var ErrAbsentSubmodule = fmt.Errorf("%w", ErrSubmodule)
 
 // The format of a pointer is defined in https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md.
 const (
@@ -103,7 +108,7 @@ func isCheckout(dir string) bool {
 }
 
 // missingSubmodules returns the submodules without files that one directory of a walk lists. The patterns need not select its
-// .gitmodules. An export has no submodules: there, that file is a value like any other.
+// .gitmodules.
 func (d Dir) missingSubmodules(dir *walked, entries []fs.DirEntry) (names []string) {
 	if dir.parent == nil || dir.isLink { // the walk has not passed the real parents of this directory
 		for _, name := range submodulesFromAbove(filepath.Join(d.name, dir.name)) {
@@ -113,11 +118,16 @@ func (d Dir) missingSubmodules(dir *walked, entries []fs.DirEntry) (names []stri
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == gitModules }) {
 		names = append(names, readSubmodules(d, dir.name)...)
 	}
-	if len(names) == 0 || d.Shelter(".").Export {
-		return nil
-	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), d.hasFiles)
+}
+
+// whyMissing returns the reason for one of missingSubmodules.
+func (d Dir) whyMissing(name string) error {
+	if _, err := d.Lstat(name); err != nil {
+		return ErrAbsentSubmodule
+	}
+	return ErrSubmodule
 }
 
 // hasFiles reports whether a name is a file or has one below it, apart from .git. Anything unreadable counts as a file, because the
@@ -136,14 +146,21 @@ func (d Dir) hasFiles(name string) bool {
 type archivedSubmodules struct {
 	listed []string
 	seed   maphash.Seed
-	filled map[uint64]bool // the hashes of the directories that have a file, apart from .git
+	filled map[uint64]bool // by the hash of its name, whether a directory has a file, apart from .git
 }
 
 func newArchivedSubmodules() *archivedSubmodules {
 	return &archivedSubmodules{seed: maphash.MakeSeed(), filled: map[uint64]bool{}}
 }
 
-// add notes a member of the archive. Its content can still be read afterwards.
+// addDir notes a directory of the archive.
+func (a *archivedSubmodules) addDir(name string) {
+	if !a.hasFiles(name) {
+		a.filled[maphash.String(a.seed, name)] = false
+	}
+}
+
+// add notes any other member of the archive. Its content can still be read afterwards.
 func (a *archivedSubmodules) add(v *Value) error {
 	if strings.Contains("/"+v.Name+"/", "/.git/") {
 		return nil
@@ -155,7 +172,7 @@ func (a *archivedSubmodules) add(v *Value) error {
 	for ; !a.hasFiles(dir); dir = path.Dir(dir) {
 		a.filled[maphash.String(a.seed, dir)] = true
 	}
-	if path.Base(v.Name) != gitModules || v.Content == nil || v.Exported {
+	if path.Base(v.Name) != gitModules || v.Content == nil {
 		return nil
 	}
 	content, err := io.ReadAll(io.LimitReader(v.Content, maxGitModules))
@@ -170,7 +187,11 @@ func (a *archivedSubmodules) hasFiles(dir string) bool { return a.filled[maphash
 func (a *archivedSubmodules) report(fn func(*Value) error) error {
 	slices.Sort(a.listed)
 	for _, name := range slices.DeleteFunc(slices.Compact(a.listed), a.hasFiles) {
-		if err := fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: ErrSubmodule}); err != nil {
+		why := ErrAbsentSubmodule
+		if _, exists := a.filled[maphash.String(a.seed, name)]; exists {
+			why = ErrSubmodule
+		}
+		if err := fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: why}); err != nil {
 			return err
 		}
 	}

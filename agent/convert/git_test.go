@@ -73,12 +73,15 @@ func TestDirectoryAndArchiveLackTheSameSubmodules(t *testing.T) {
 	} {
 		var missing []string
 		err := read(func(v *Value) error {
-			if errors.Is(v.LeftOut, ErrSubmodule) {
+			switch {
+			case errors.Is(v.LeftOut, ErrAbsentSubmodule):
 				missing = append(missing, v.Name)
+			case errors.Is(v.LeftOut, ErrSubmodule):
+				missing = append(missing, v.Name+"/")
 			}
 			return nil
 		})
-		if want := []string{"absent", "cloned", "full/nested"}; err != nil || !slices.Equal(missing, want) {
+		if want := []string{"absent", "cloned/", "full/nested"}; err != nil || !slices.Equal(missing, want) {
 			t.Errorf("%s: got %q, %v, want %q", kind, missing, err, want)
 		}
 	}

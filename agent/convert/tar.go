@@ -22,7 +22,7 @@ const NoMode = "syncagent: no mode"
 // chosenMode is the comment of a file whose mode an import would take for that of a umask or of a disk.
 const chosenMode = "syncagent: chosen mode"
 
-// exported is the comment of any other file of an export that an import would take for a sign of an incomplete git checkout.
+// exported is the comment of any other file of an export that holds a Git LFS pointer, which an import would leave out.
 const exported = "syncagent: exported"
 
 const tarBlock = 512
@@ -87,8 +87,12 @@ func readArchive(in io.Reader, submodules *archivedSubmodules, fn func(*Value) e
 		if err != nil {
 			return at("tar", err)
 		}
-		if (h.Typeflag == tar.TypeDir || h.Typeflag == 'D') && h.Mode&0o011 != 0o011 {
-			dirs[path.Join(".", path.Clean("/"+h.Name))] = h.FileInfo().Mode() | fs.ModeDir
+		if h.Typeflag == tar.TypeDir || h.Typeflag == 'D' {
+			name := path.Join(".", path.Clean("/"+h.Name))
+			submodules.addDir(name)
+			if h.Mode&0o011 != 0o011 {
+				dirs[name] = h.FileInfo().Mode() | fs.ModeDir
+			}
 		}
 		if v := member(t, h); v != nil {
 			v.Shelter = shelterOf(v.Name, func(dir string) fs.FileMode { return cmp.Or(dirs[dir], 0o755) })

@@ -58,7 +58,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			if d.within.SkipsDir(name) {
 				continue
 			}
-			if err := fn(name, ErrSubmodule); err != nil {
+			if err := fn(name, d.whyMissing(name)); err != nil {
 				return err
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"syncagent/agent/convert"
+	"syncagent/internal/record"
 )
 
 // A missing git submodule and a Git LFS pointer are left out like a link, so the store keeps the values that they stand for.
@@ -13,9 +14,17 @@ func isPointer(v *convert.Value, content []byte) bool {
 	return v.File != 0 && !v.Exported && convert.IsLFSPointer(content)
 }
 
-// excludesSubmodule reports whether a value is a missing submodule, and a pattern such as /theme/** excludes all its files.
-func (i *Importer) excludesSubmodule(v *convert.Value) bool {
-	return errors.Is(v.LeftOut, convert.ErrSubmodule) && i.filter.ExcludesAllIn(v.Name)
+// takeSubmodule leaves out a missing submodule, unless the import would select none of its files. One whose directory does not even
+// exist is unseen: it counts only if --delete would remove a value there.
+func (i *Importer) takeSubmodule(v *convert.Value) error {
+	switch {
+	case i.filter.SkipsDir(v.Name), i.filter.ExcludesAllIn(v.Name), i.filter.LeavesOut(v.Name, true), i.own.Skips("/" + v.Name):
+		return nil
+	case errors.Is(v.LeftOut, convert.ErrAbsentSubmodule):
+		i.noteUnseen(v)
+		return nil
+	}
+	return i.skip(record.Join(i.prefix, v.Name), v.Name, v.LeftOut)
 }
 
 // LeftOutUnfetched reports whether the import has left out a missing submodule or a pointer.

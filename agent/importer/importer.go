@@ -172,6 +172,9 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return err
 	}
 	i.User.Step()
+	if errors.Is(v.LeftOut, convert.ErrSubmodule) {
+		return i.takeSubmodule(v)
+	}
 	if i.mayHide(v) {
 		i.noteUnseen(v)
 	}
@@ -207,7 +210,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 // mirrors. The remark says what such a file is, if the user should know.
 func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark string) {
 	name := strings.TrimPrefix(v.Name, "/")
-	if i.own.Skips("/"+name) || !i.filter.Takes(name) || i.excludesSubmodule(v) || strings.Contains("/"+name, "/.syncagent") {
+	if i.own.Skips("/"+name) || !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
 		return false, ""
 	}
 	if i.leavesOutCopy(ctx, v) {

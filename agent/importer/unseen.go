@@ -9,8 +9,8 @@ import (
 	"syncagent/internal/record"
 )
 
-// A pattern such as *.pem does not select a link, a missing submodule or an unreadable directory, but may select files behind it. These are
-// *unseen*. Most such places hold nothing of interest, so they count as left out only if --delete would remove a value there.
+// A pattern such as *.pem does not select a link or an unreadable directory, but may select files behind it. These are *unseen*. Most
+// such places hold nothing of interest, so they count as left out only if --delete would remove a value there.
 
 // mayHide reports whether the patterns do not select a value, but may select unseen files behind it.
 func (i *Importer) mayHide(v *convert.Value) bool {
@@ -18,15 +18,14 @@ func (i *Importer) mayHide(v *convert.Value) bool {
 	return v.LeftOut != nil && !i.filter.Takes(name) && !i.filter.SkipsDir(name)
 }
 
-// noteUnseen takes a value for which mayHide is true.
+// noteUnseen takes a value behind which there may be unseen files.
 func (i *Importer) noteUnseen(v *convert.Value) {
 	name := strings.TrimPrefix(v.Name, "/")
 	if i.Delete {
 		i.unseen[name] = v.LeftOut
 	}
 	missed := filter.LeftOut(name) == "" && !strings.Contains("/"+name, "/.syncagent")
-	isDir := errors.As(v.LeftOut, new(convert.UnlistedError)) || errors.Is(v.LeftOut, convert.ErrSubmodule)
-	if missed && isDir && !i.excludesSubmodule(v) {
+	if missed && errors.As(v.LeftOut, new(convert.UnlistedError)) {
 		i.User.Warn("cannot read the directory %q, which may have files that --include selects: %v", name, v.LeftOut)
 	}
 }
