@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/internal/filter"
 	"syncagent/internal/lazyregexp"
 )
 
@@ -22,7 +23,7 @@ import (
 // The reasons why such a path is left out.
 var (
 	ErrSubmodule = errors.New("a git submodule without its files; use a checkout in which you have run " +
-		"`git submodule update --init --recursive`, or remove an outdated entry from .gitmodules")
+		"`git submodule update --init --recursive`, or remove the entry from .gitmodules if you do not need the files")
 	ErrLFSPointer = errors.New("a Git LFS pointer in place of the file; use a checkout in which you have run `git lfs pull`")
 )
 
@@ -83,10 +84,11 @@ func readSubmodules(t tree, dir string) []string {
 // submodulesFromAbove returns the submodules in a directory that its parents list, up to the top of the checkout. The names are
 // relative to the directory, so "." means that it is a submodule itself.
 func submodulesFromAbove(name string) (names []string) {
-	start, err := filepath.Abs(name)
-	if err == nil {
-		start, err = filepath.EvalSymlinks(start)
+	if !filepath.IsAbs(name) {
+		working, _ := os.Getwd()    // without it, the name is not found below
+		name = working + "/" + name // filepath.Abs would apply .. before the links
 	}
+	start, err := filepath.EvalSymlinks(name)
 	if err != nil { // reading the directory reports it
 		return nil
 	}
@@ -130,15 +132,15 @@ func (d Dir) whyMissing(name string) error {
 	return ErrSubmodule
 }
 
-// hasFiles reports whether a name is a file or has one below it, apart from .git. Anything unreadable counts as a file, because the
-// walk reports it.
+// hasFiles reports whether a name is a file or has one below it, apart from those of tools, such as .git and .DS_Store. Anything
+// unreadable counts as a file, because the walk reports it.
 func (d Dir) hasFiles(name string) bool {
 	entries, err := (&walked{name: name}).read(d)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() != ".git" && (!e.IsDir() || d.hasFiles(path.Join(name, e.Name())))
+		return filter.LeftOut(e.Name()) == "" && (!e.IsDir() || d.hasFiles(path.Join(name, e.Name())))
 	})
 }
 
@@ -146,7 +148,7 @@ func (d Dir) hasFiles(name string) bool {
 type archivedSubmodules struct {
 	listed []string
 	seed   maphash.Seed
-	filled map[uint64]bool // by the hash of its name, whether a directory has a file, apart from .git
+	filled map[uint64]bool // by the hash of its name, whether a directory has a file, apart from those of tools
 }
 
 func newArchivedSubmodules() *archivedSubmodules {
@@ -162,7 +164,7 @@ func (a *archivedSubmodules) addDir(name string) {
 
 // add notes any other member of the archive. Its content can still be read afterwards.
 func (a *archivedSubmodules) add(v *Value) error {
-	if strings.Contains("/"+v.Name+"/", "/.git/") {
+	if strings.Contains("/"+v.Name, "/.git/") || filter.LeftOut(path.Base(v.Name)) != "" {
 		return nil
 	}
 	dir := path.Dir(v.Name)

@@ -53,6 +53,7 @@ func TestDirectoryAndArchiveLackTheSameSubmodules(t *testing.T) {
 		".gitmodules":      "path = absent\npath = cloned\npath = full\npath = -early\n",
 		"-early/deep/file": "", // it comes before .gitmodules
 		"cloned/.git":      "gitdir: ../.git/modules/cloned",
+		"cloned/.DS_Store": "",
 		"full/.gitmodules": "path = nested",
 		"full/nested.txt":  "",
 	} {
@@ -84,5 +85,22 @@ func TestDirectoryAndArchiveLackTheSameSubmodules(t *testing.T) {
 		if want := []string{"absent", "cloned/", "full/nested"}; err != nil || !slices.Equal(missing, want) {
 			t.Errorf("%s: got %q, %v, want %q", kind, missing, err, want)
 		}
+	}
+}
+
+func TestSubmodulesAboveAWorkingDirectoryThatIsALink(t *testing.T) {
+	top := t.TempDir()
+	for _, dir := range []string{"repo/.git", "repo/site/theme", "repo/tools"} {
+		if err := os.MkdirAll(filepath.Join(top, dir), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	link := filepath.Join(top, "link")
+	if err := errors.Join(os.WriteFile(filepath.Join(top, "repo/.gitmodules"), []byte("path = site/theme"), 0o600), os.Symlink("repo/tools", link)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(link)
+	if got := submodulesFromAbove("../site"); !slices.Equal(got, []string{"theme"}) {
+		t.Errorf("got %q, want theme", got)
 	}
 }

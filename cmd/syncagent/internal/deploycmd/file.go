@@ -193,6 +193,9 @@ func (f *file) checkOwnFiles(d *directory, rivals []*directory) error {
 	}
 	defer files.Close() //nolint:errcheck // read only
 	return files.Within(d.selection).Names(func(v *convert.Value) error {
+		if errors.Is(v.LeftOut, convert.ErrSubmodule) { // no file; the import decides whether it is missed
+			return nil
+		}
 		at := record.Join(d.Prefix, v.Name)
 		for _, rival := range rivals {
 			if d.owns(at) && filter.LeftOut(v.Name) == "" && rival.owns(at) {
