@@ -120,6 +120,13 @@ func (in *arrivals) takesAway(c Change) bool {
 	return false
 }
 
+// mayEndValue reports whether a change that waits could leave an expired or revoked value on the disk. The source reports neither for
+// a version that has been replaced.
+func (in *arrivals) mayEndValue(c Change) bool {
+	had, _ := in.desired.At(in.o.relative(c.Path))
+	return in.takesAway(c) || c.Expiring || !had.Expires.IsZero() || in.rights.Load()
+}
+
 // sourceHasMoved reports whether the source has shown anything else than the files when it was listed, apart from values with a TTL.
 func (in *arrivals) sourceHasMoved() (moved bool) {
 	for path, d := range in.desired.Files {

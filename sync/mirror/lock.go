@@ -217,13 +217,18 @@ func (rb *rollback) takeLock(ctx context.Context, trial []journal.Undo) (runs bo
 }
 
 // awaitLock returns false if other work must not wait any longer, such as an expiry or the end of a rollout.
+//
+// A first fill with the files of other hosts keeps waiting if it can. Its next plan would take a later write past the waves.
 func (rb *rollback) awaitLock(ctx context.Context) (granted bool, err error) {
 	rb.commands.board.markFilled() // a service may wait for these files
 	rb.o.Triggers.Ignore()
 	defer rb.o.Triggers.Changing(ctx)
 	defer rb.work.Pause()()
 	in, expiry := rb.arrivals, rb.stepper.Rest().Expiry
-	counts := func(path string, _ Change) bool { return rb.filter.Takes(rb.o.relative(path)) }
+	keepsFill := rb.stepper.FillsAsOthers()
+	counts := func(path string, c Change) bool {
+		return rb.filter.Takes(rb.o.relative(path)) && (!keepsFill || in.mayEndValue(c))
+	}
 	for began := time.Now(); !rb.lock.permits(); {
 		switch {
 		case !pause.For(ctx, lockLook):

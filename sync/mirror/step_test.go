@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -355,6 +356,42 @@ func TestNewHostFillsWithWhatOthersRun(t *testing.T) {
 		}
 		g.src.write(put("/p/site", "better"))
 		g.awaitInTurn("logo=1 new=1 site=better")
+	}
+}
+
+// A first fill waits for no turn, so a write that joined it while its command waits for the restart lock would skip the waves.
+func TestFillThatWaitsForTheLockLeavesLaterWritesToTheWaves(t *testing.T) {
+	t.Parallel()
+	for vouched, want := range map[bool]string{true: "site=first", false: "site=later"} { // unproven files may need the write as a repair
+		g := newGuardedBench(t, "waves", "rollback")
+		var granted atomic.Bool
+		var asked atomic.Int64
+		g.opt.MayRun = func() bool {
+			asked.Add(1)
+			return granted.Load()
+		}
+		g.opt.Running = func(context.Context) (map[string]record.Version, bool, error) { return nil, vouched, nil }
+		write := func(ops ...op) {
+			g.src.write(ops...)
+			before := asked.Load()
+			eventually(t, "the mirror has asked for the lock again", func() bool { return asked.Load() > before+4 })
+		}
+		g.src.write(put("/p/site", "first"), put("/p/key", "1"))
+		g.m = g.mirror()
+		g.m.run = g.command
+		g.start(g.m)
+		g.await("key=1 site=first")
+		write(del("/p/key"))
+		g.await("site=first") // a removal may be a revocation
+		write(put("/p/site", "later"))
+		g.await(want)
+		granted.Store(true)
+		g.awaitInTurn("site=later")
+		g.mu.Lock()
+		if g.seen[0] != want {
+			t.Errorf("vouched %v: the command has seen %q", vouched, g.seen)
+		}
+		g.mu.Unlock()
 	}
 }
 

@@ -52,6 +52,7 @@ func (s *Stepper) BeginFill(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if err == nil && known {
+			s.vouched = true
 			return s.pinOthers(ctx, differs)
 		}
 	}

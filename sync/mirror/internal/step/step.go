@@ -107,6 +107,7 @@ type Stepper struct {
 	refusal string // why the last step was refused; empty: it was not
 
 	fills       bool // the next step is the first fill, and waits for no turn
+	vouched     bool // with fills: other hosts have said that they run these files
 	mayGoBack   bool // the journal has a last good state, which is taken if a newer one is refused
 	skipsRefill bool // see SkipRefill
 
@@ -202,6 +203,9 @@ func (s *Stepper) DropsWhileDown() bool { return s.step.unprobed }
 
 // Fills reports whether the step that is under way is the first fill, and has waited for no turn.
 func (s *Stepper) Fills() bool { return s.fills }
+
+// FillsAsOthers is Fills for files that other hosts with the same waves run.
+func (s *Stepper) FillsAsOthers() bool { return s.fills && s.vouched }
 
 // ResumesFill is Fills for a step that the last session has left on trial.
 func (s *Stepper) ResumesFill() bool { return s.step.resumesFill }
