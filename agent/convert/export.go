@@ -133,11 +133,12 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	}
 	var small []byte // the content, if it may be a Git LFS pointer
 	if h.Size < lfsLimit {
-		small = make([]byte, h.Size)
-		if _, err := io.ReadFull(value, small); err != nil {
+		var err error
+		small, err = io.ReadAll(value)
+		if err != nil {
 			return err
 		}
-		value = io.MultiReader(bytes.NewReader(small), value)
+		value = bytes.NewReader(small)
 	}
 	switch {
 	case e.Mode == nil:
