@@ -132,8 +132,8 @@ func (d Dir) whyMissing(name string) error {
 	return ErrSubmodule
 }
 
-// hasFiles reports whether a name is a file or has one below it, apart from those of tools, such as .git and .DS_Store. Anything
-// unreadable counts as a file, because the walk reports it.
+// hasFiles reports whether a name is a file, or a directory that contains one. It ignores what an import skips by default, such as .git
+// and .DS_Store. Anything unreadable counts as a file, because the walk reports it.
 func (d Dir) hasFiles(name string) bool {
 	entries, err := (&walked{name: name}).read(d)
 	if err != nil {
@@ -148,7 +148,7 @@ func (d Dir) hasFiles(name string) bool {
 type archivedSubmodules struct {
 	listed []string
 	seed   maphash.Seed
-	filled map[uint64]bool // by the hash of its name, whether a directory has a file, apart from those of tools
+	filled map[uint64]bool // the directories seen, by the hash of their names; true if one contains a file, as in Dir.hasFiles
 }
 
 func newArchivedSubmodules() *archivedSubmodules {

@@ -9,7 +9,8 @@ import (
 
 // A missing git submodule and a Git LFS pointer are left out like a link, so the store keeps the values that they stand for.
 
-// isPointer reports whether a file holds a Git LFS pointer in place of its content. A file of an export is what the store had.
+// isPointer reports whether a file holds a Git LFS pointer in place of its content. Files of an export never count,
+// because the store really had that text.
 func isPointer(v *convert.Value, content []byte) bool {
 	return v.File != 0 && !v.Exported && convert.IsLFSPointer(content)
 }

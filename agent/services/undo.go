@@ -121,7 +121,7 @@ func commandsHadTheirTurn(tried mirror.SettingsTrial) bool {
 // needsRepeat reports whether the commands of a refused service have to run for the restored files. Those of the old service cannot stand
 // in for them, since they may serve another application. But a needless run restarts the same application twice, so there is none if
 // they have never started, or have finished with the very files that are in place now. Touched says that the trial may have changed a
-// file of any service: an application may read those of several.
+// file of any service. That counts because an application may read the files of several services.
 func needsRepeat(tried mirror.SettingsTrial, started, touched bool) bool {
 	if !started && !commandsHadTheirTurn(tried) { // the verdict counts too, because 0.9.0 records no starts
 		return false
