@@ -3,7 +3,7 @@ package acl
 import (
 	"time"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // The first policy of a fleet says when it was made, because only then may its hosts found the network without the admin key. The line

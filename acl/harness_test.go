@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // newRand returns a source whose seed a failing test prints.

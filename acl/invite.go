@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // An invitation is a key that may only admit hosts, to one group. Its lines mean to earlier versions what they say: an

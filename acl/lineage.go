@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // A text says in two comments where it comes from. Earlier releases accept comments, and the signature covers them.

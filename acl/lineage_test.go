@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // child returns the next text after parent, made on an agent. It merges the forks in merged.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Lint returns what an admin should know about a valid text before signing it: the warnings of the parser, and what the

@@ -15,7 +15,7 @@ import (
 
 	"syncagent/internal/record"
 	"syncagent/internal/record/wire"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Limits of a join token.

@@ -21,7 +21,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
 	"syncagent/crdtstore"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/p2p"
 )
 

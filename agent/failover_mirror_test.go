@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/agent/rollout"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/spec"
 )
 

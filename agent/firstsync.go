@@ -10,8 +10,8 @@ import (
 
 	"syncagent/acl"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // catchUpWait is how long the start of a host that is not new waits for what others wrote while it was down.

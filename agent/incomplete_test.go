@@ -15,8 +15,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/keys"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/testkit"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/test/testkit"
 )
 
 // unevenAgents is a network in which narrow may read /app/public, and wide everything. Both serve TLS.

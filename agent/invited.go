@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/text/shell"
 )
 
 // leaveWait is how long a stop waits for other hosts.

@@ -14,8 +14,8 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // checkMembership raises an alarm when the policy in force, which may be nil, does not let this host replicate: nobody else

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/agent/client"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 const madeUpKey = "-----BEGIN PRIVATE KEY-----\nmadeup\n-----END PRIVATE KEY-----\n"

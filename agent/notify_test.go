@@ -9,7 +9,7 @@ import (
 
 	"syncagent/agent/agenttest"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // playSystemd returns a function that waits for a notification of the agents in this process.

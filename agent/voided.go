@@ -17,8 +17,8 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/atomicfile"
 )
 
 const (

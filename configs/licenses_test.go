@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestLicensesAreThoseOfTheLinkedModules(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestPackages builds each kind of package of a stand-in for the program, twice, and looks into it.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/internal/aged"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/aged"
+	"syncagent/internal/test/testkit"
 )
 
 // deploysOf returns the blocks of a site that b has deployed once a day, with ten deploys in each.

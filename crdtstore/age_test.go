@@ -9,9 +9,9 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/internal/aged"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/aged"
+	"syncagent/internal/test/testkit"
 )
 
 // These tests take a store across a threshold of age, and count the rows that it reads.

@@ -20,8 +20,8 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // A backup is one state of a store as a stream of frames that prove themselves: signed policies; signed blocks in

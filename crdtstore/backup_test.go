@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/chunks"
 	"syncagent/crdtstore/disk"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func backupOf(t *testing.T, nd *node, reader string) []byte {

@@ -12,8 +12,8 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // Coverage is what a backup does not cover. Its maker knows such paths only by their tags: it has the blocks, but not the entries.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // maxConflictCopies is how many conflict copies a plan names.

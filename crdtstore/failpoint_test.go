@@ -12,7 +12,7 @@ import (
 
 	"syncagent/crdtstore/disk/disktest"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // failpoints returns the named steps of this package.

@@ -11,7 +11,7 @@ import (
 
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // after lets time pass, and gives each node a turn.

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // forge makes a valid block of its own origin on top of the given blocks.

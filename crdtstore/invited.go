@@ -11,9 +11,9 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/shell"
 )
 
 // This file is how a host shows its invitation, and how a member admits it. internal/apply judges by the sightings that follow.

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // countingKV counts the rows that are read.

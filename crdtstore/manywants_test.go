@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestG10_ManyVersionsBecomeReadable: a host gets the right to read a path that was written more often than a transaction

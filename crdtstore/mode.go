@@ -7,8 +7,8 @@ import (
 
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/filemode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // A put without a mode keeps that of its path. The mode is part of the value, so a host that may only write does not have it, not even

@@ -11,7 +11,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/erasure"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // An erasure drops entries, but their bytes stay in segments and in the files of the database. A purge rewrites both while the store

@@ -16,8 +16,8 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/erasure"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // purgeReasons returns the reasons of purgeState for some paths.

@@ -13,8 +13,8 @@ import (
 	"syncagent/crdtstore/internal/mend"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/fault"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/test/fault"
 )
 
 // A store that cannot be read is rebuilt beside it: disk.Recover copies the rows that are left, and package mend makes a store of

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestRowsAreRightAfterAnyPolicies lets policies follow each other while the rows are still being put right by earlier

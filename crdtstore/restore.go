@@ -18,9 +18,9 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/audit"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/fault"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/test/fault"
 )
 
 // ErrNotEmpty means that the directory to restore to is not empty.

@@ -18,7 +18,7 @@ import (
 	"syncagent/crdtstore/disk/disktest"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // filled is a store on disk with enough rows for several tables, closed, and the rows of a host b that has all of it. To

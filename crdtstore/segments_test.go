@@ -19,7 +19,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // putMany writes values of 4 KB as one write, whose entries lie in a segment.

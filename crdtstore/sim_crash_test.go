@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // crashScenario is something that a host does while its power may fail.

@@ -15,7 +15,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // The simulation runs whole stores, their own turns, in one goroutine from a seed. Only clock, random numbers, disk and

@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/internal/apply"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var hosts = []string{"a", "b", "c"}

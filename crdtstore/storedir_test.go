@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/internal/apply"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // moveBehindLink moves a directory to another place, and leaves a symbolic link to it.

@@ -12,8 +12,8 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 const (

@@ -15,10 +15,10 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/dial"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/nethost"
 )
 

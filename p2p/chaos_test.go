@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestG11_EqualAfterChaos pauses, resumes, stops, restarts, removes and admits members at random while all of them

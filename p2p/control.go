@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/fault"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/test/fault"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"

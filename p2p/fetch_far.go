@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/limits"

@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // maxMendWait is the longest time between two attempts to start gossip with one member.

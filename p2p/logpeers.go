@@ -7,8 +7,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/internal/logburst"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/logburst"
 	"syncagent/p2p/internal/nethost"
 )
 

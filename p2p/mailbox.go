@@ -3,7 +3,7 @@ package p2p
 import (
 	"sync"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // mailbox is a bounded queue whose reader takes all items at once. A full one refuses items: a sync brings what is lost. It is safe

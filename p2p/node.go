@@ -21,10 +21,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dial"

@@ -9,9 +9,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"syncagent/internal/logburst"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/logburst"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/dial"

@@ -16,9 +16,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"

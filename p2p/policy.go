@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )

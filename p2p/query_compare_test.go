@@ -15,7 +15,7 @@ import (
 
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p/internal/codec"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/limits"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 )
 

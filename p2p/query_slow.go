@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/limits"
 )
 

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 const (

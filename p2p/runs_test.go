@@ -8,7 +8,7 @@ import (
 
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p/internal/codec"
 	"syncagent/test/wire"
 )

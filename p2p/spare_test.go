@@ -12,7 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/codec"
 	"syncagent/test/wire"

@@ -18,7 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"

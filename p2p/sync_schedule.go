@@ -13,8 +13,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/internal/flow"
 	"syncagent/p2p/limits"

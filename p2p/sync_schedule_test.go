@@ -13,9 +13,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p/internal/codec"
 )
 

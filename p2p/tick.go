@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/nethost"
 )
 

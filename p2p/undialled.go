@@ -10,8 +10,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/dial"
 	"syncagent/p2p/internal/nethost"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestLeftOutMembersAreDialledOnDemand has a host that dials ten members, and others that dial only one.

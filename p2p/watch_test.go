@@ -14,7 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 	"syncagent/test/wire"

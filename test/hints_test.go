@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var (
@@ -26,7 +26,7 @@ func TestHintsQuoteTheirWords(t *testing.T) {
 	testkit.Slow(t)
 	for name, code := range productSources(t) {
 		for _, word := range unquotedWords(t, name, code) {
-			t.Errorf("%s: a suggested command needs shell.Quote here (syncagent/internal/shell)", word)
+			t.Errorf("%s: a suggested command needs shell.Quote here (syncagent/internal/text/shell)", word)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func withBugs(t *testing.T) map[string]string {
 				continue
 			}
 			if sources[file] == "" {
-				sources[file] = packageClause.ReplaceAllString(product[file], `$0; import bug "syncagent/internal/fault"`)
+				sources[file] = packageClause.ReplaceAllString(product[file], `$0; import bug "syncagent/internal/test/fault"`)
 			}
 			if n := strings.Count(sources[file], text); n != 1 {
 				t.Errorf("%s: with the bugs before it, %s has this text %d times, want once: %s", b.name, file, n, text)

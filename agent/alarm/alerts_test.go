@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Each alarm gives exactly one page by the shipped rules if it is urgent, and else none. It also gives exactly one

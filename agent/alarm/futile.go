@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/p2p"
 )
 

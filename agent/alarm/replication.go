@@ -10,7 +10,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/p2p"
 )
 

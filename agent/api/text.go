@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 // RepairText spells out what is not UTF-8 in the strings of a message, such as a file name in Latin-1 in an error. Protobuf refuses to

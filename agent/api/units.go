@@ -6,7 +6,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // ParseDuration is usertext.Duration.

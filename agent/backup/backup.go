@@ -33,8 +33,8 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/interrupt"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/interrupt"
 )
 
 // Omission is a value that the agent showed, and that a restore does not show.

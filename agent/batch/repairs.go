@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // maxRepaired is how many paths one suggested command names.

@@ -21,7 +21,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 )
 
 // Files are the two files of a certificate, both in PEM form.

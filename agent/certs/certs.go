@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 const (

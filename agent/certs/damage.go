@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // A file is damaged if it has the lines that frame a certificate or key, but no whole block between them. A file that has lost even

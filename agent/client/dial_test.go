@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // dialled is a connection that knows its address.

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
-	"syncagent/internal/secret"
+	"syncagent/internal/text/secret"
 )
 
 // Target says where an agent is, and with which files client and agent prove to each other who they are.

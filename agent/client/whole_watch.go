@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // An unfit agent never ends a watch that has come back to it. So the client asks the others: otherwise a short restart of the only fit

@@ -10,9 +10,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
-	"syncagent/internal/ioerr"
-	"syncagent/internal/secret"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/usertext"
 )
 
 // A host gets into its network with a token, an identity, and perhaps an invitation and a first policy. `syncagent join` puts them into

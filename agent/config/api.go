@@ -10,7 +10,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/server/access"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // maxSocketPath is what a unix socket address holds on Linux, without the final zero byte.

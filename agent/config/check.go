@@ -15,12 +15,12 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/server/listen"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
-	"syncagent/internal/secret"
-	"syncagent/internal/shell"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/usertext"
 	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )

@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Config holds the settings of an agent. The zero value is invalid: start from Default.

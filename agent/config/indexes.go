@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // IndexConfig is an index of the entries below a prefix: by a field of values that are JSON, or by a segment of paths.

@@ -13,11 +13,11 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"syncagent/agent/api"
-	"syncagent/internal/oddspace"
 	"syncagent/internal/peeraddr"
-	"syncagent/internal/secret"
-	"syncagent/internal/usertext"
-	"syncagent/internal/yamlscan"
+	"syncagent/internal/text/oddspace"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/usertext"
+	"syncagent/internal/text/yamlscan"
 )
 
 // SystemFile is where the configuration of the host's own agent lies.

@@ -16,10 +16,10 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/peeraddr"
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/text/usertext"
 )
 
 // Obstacles lists what would keep the agent of this host from starting or from being admitted, although the settings are valid. It looks

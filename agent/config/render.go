@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"syncagent/configs"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // Write writes the settings as Render gives them to a new file; an existing one is never replaced, then the error

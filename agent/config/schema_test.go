@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // schema is the part of JSON Schema that the configuration needs.

@@ -4,8 +4,8 @@ import (
 	"reflect"
 
 	"syncagent/agent/api"
-	"syncagent/internal/usertext"
-	"syncagent/internal/yamlscan"
+	"syncagent/internal/text/usertext"
+	"syncagent/internal/text/yamlscan"
 	"syncagent/sync/spec"
 )
 

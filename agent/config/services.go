@@ -9,7 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"syncagent/internal/oddspace"
+	"syncagent/internal/text/oddspace"
 )
 
 // Group has the mirrors and templates that the hosts of one group run as services, all with a name, and their registrations.

@@ -12,10 +12,10 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
-	"syncagent/internal/nesting"
-	"syncagent/internal/oddspace"
-	"syncagent/internal/secret"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/nesting"
+	"syncagent/internal/text/oddspace"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/usertext"
 )
 
 // yaml reads a file strictly, over the values already there. It walks the syntax tree itself, because a library's decoder

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/nesting"
+	"syncagent/internal/text/nesting"
 )
 
 func TestTextsThatWouldExhaustMemoryAreRefused(t *testing.T) {

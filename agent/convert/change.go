@@ -11,8 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"syncagent/internal/usertext"
-	"syncagent/internal/yamltext"
+	"syncagent/internal/text/usertext"
+	"syncagent/internal/text/yamltext"
 )
 
 // Change is a line of a batch, and of what export writes. A nil pointer is an absent field, not an empty one.

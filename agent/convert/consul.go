@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 var jsonArray = lazyregexp.New(`^\[\s*(["{\]]|$)`) // and no section of an INI file

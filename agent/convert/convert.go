@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Value is one value of an input.

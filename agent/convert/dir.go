@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/ioerr"
+	"syncagent/internal/sys/ioerr"
 )
 
 // Dir is an open directory whose files are values.

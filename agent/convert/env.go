@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/usertext"
 )
 
 // assignment is a line of a .env file up to the value.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/shell"
 )
 
 // UnfitError is the reason why a Writer's format cannot hold a value. Nothing of the value was written, and the Writer can continue.

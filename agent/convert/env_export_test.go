@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 func TestVariablesAreReadBackExactly(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestEnvWarnsOfWhatAShellReadsDifferently(t *testing.T) {

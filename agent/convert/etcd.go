@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/usertext"
 )
 
 var (

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // An archive or a checkout of a git repository can be incomplete in two ways: a submodule has no files, or a file holds a Git LFS

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // putWhole is what to do with a file that is one value.

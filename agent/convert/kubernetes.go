@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v2"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/yamltext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/yamltext"
 )
 
 // kubeDocument is an object of Kubernetes, or a list of them.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // maxObject bounds the text of one object, which is held in memory. A value of 64 MiB, the most that agents accept by default, has 86 MiB

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestWholeInputsAreRefusedByTheirMemory(t *testing.T) {

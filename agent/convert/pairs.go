@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
 
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // maxPair bounds the text of a single value. Consul takes values up to 512 KiB, etcd up to 1.5 MiB.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 type zeros struct{}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"syncagent/agent/api"
-	"syncagent/internal/ioerr"
+	"syncagent/internal/sys/ioerr"
 )
 
 // maxNestedLinks bounds the links to directories that a walk meets behind another such link. They multiply: ten directories that

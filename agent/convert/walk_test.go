@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // linkedDirs opens a directory with the file app.ini, and ten directories below loops that link to each other.

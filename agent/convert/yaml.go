@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"syncagent/internal/yamltext"
+	"syncagent/internal/text/yamltext"
 )
 
 // Aliases let a small text stand for a huge or endless one. These limits bound what the reader visits.

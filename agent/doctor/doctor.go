@@ -23,8 +23,8 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/server/listen"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/shell"
 	"syncagent/p2p"
 )
 

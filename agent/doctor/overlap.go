@@ -7,7 +7,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 )
 
 // overlaps warns of mirrors whose directories overlap. Both may work today, because a mirror looks for one above it only when it starts.

@@ -13,8 +13,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p"
 )
 

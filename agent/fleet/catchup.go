@@ -11,9 +11,9 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // catchUp is Wait for a caller that has found nothing below a prefix, and so has no version to ask about.

@@ -17,7 +17,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // erasingHost is a member with its answer. Without one, it was skipped.

@@ -18,7 +18,7 @@ import (
 	"syncagent/internal/erasure"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/p2p"
 )
 

@@ -16,8 +16,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/inforce"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // A host that goes may have the only copy of a value, or of the policy. Others fetch these as always; this host only has to wait until a

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // Only its owner can compact a chain, so whatever a host leaves in it stays on all others for good.

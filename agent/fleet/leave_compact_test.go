@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // compacter is a store whose compaction takes some time.

@@ -14,9 +14,9 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p"
 )
 

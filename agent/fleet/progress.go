@@ -18,9 +18,9 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p"
 )
 

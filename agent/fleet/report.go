@@ -12,9 +12,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/printable"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/text/printable"
 )
 
 const (

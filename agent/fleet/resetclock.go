@@ -14,9 +14,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // recantTime is how long a member may take to drop the writes that this host has taken back.

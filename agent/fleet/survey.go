@@ -9,9 +9,9 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p"
 )
 

@@ -20,9 +20,9 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p"
 )
 

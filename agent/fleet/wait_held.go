@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/sys/pause"
 )
 
 // The caller of a wait may just have repaired what has stopped other hosts. They hear of that only when the repair has passed, so for a

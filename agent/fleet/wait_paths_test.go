@@ -10,9 +10,9 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // farNetwork has web2, which mirrors /web and answers at once, and db1 on a slow line, which mirrors /db.

@@ -14,8 +14,8 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/sys/pause"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"

@@ -10,8 +10,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // A host that loses a read right keeps the values hidden. The remaining readers fetch them as they fetch any value that they lack. This

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/term"
 
 	"syncagent/agent/config"
-	"syncagent/internal/logpipe"
-	"syncagent/internal/printable"
+	"syncagent/internal/sys/logpipe"
+	"syncagent/internal/text/printable"
 )
 
 // NewLogger makes the agent's logger on w: text when w is a terminal, else JSON, unless the format is given. Lines to the

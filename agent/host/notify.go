@@ -8,7 +8,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // Notify sends a state such as "READY=1" to the service manager, see sd_notify(3). Without one it does nothing.

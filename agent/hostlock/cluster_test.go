@@ -18,10 +18,10 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/pause"
 )
 
 // This file has a cluster of hosts in memory, for tests in virtual time. Each host is the Store and the Network of its own Locks.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // This file has the ledger, and keeps its list of locks and users in step with the mirrors of the host.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 )
 
 // This file reads and writes locks.json, by which a host keeps its restart locks across a crash. The file maps the prefix of each lock to

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // This file has the agent's records of one restart lock and of its users on this host. The ledger owns them, and its mutex guards them.

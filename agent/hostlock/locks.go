@@ -8,10 +8,10 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/pause"
 )
 
 // This file says what the locks need from their agent, and joins their parts: the ledger, the writer and the rounds.

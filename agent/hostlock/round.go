@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/sys/pause"
 )
 
 // This file runs the rounds of one restart lock. Each host keeps one value for the lock in the store: idle, asks or holds. A round reads

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/pause"
 )
 
 // This file lets a host meet the others before it first asks for a restart lock. A host registers for a lock by writing its value, and

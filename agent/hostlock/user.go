@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/pause"
 )
 
 // This file tells one mirror whether its restart lock lets it change files and run commands. Nothing here blocks: the methods note what

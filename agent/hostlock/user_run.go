@@ -9,8 +9,8 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
-	"syncagent/internal/pause"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/pause"
 )
 
 // This file is the loop in which a User talks to its agent. It looks at the mirror, tells the agent whether the mirror wants the restart

@@ -16,9 +16,9 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/agent/rollout"
-	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/text/shell"
 )
 
 // Changes are what a rollout changes.

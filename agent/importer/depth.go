@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 var errEnough = errors.New("the rest of the input cannot change the result") // ends a loop early

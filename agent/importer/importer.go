@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/filter"
-	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/ioerr"
 )
 
 // Options say which files an Importer takes, and what it does with the other paths below its prefix.

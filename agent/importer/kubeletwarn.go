@@ -10,7 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // warnOfCopies warns of the files of the kubelet's directories that this import or an earlier one has taken.

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/filemode"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // refusals collects the values that an import may not take, or whose mode it cannot choose, so that a million of them cost one message.

@@ -6,7 +6,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // repairs returns the commands for some paths of an import. Only a directory can be imported again in parts: a stream may be gone, and

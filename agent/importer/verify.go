@@ -13,9 +13,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/shell"
 )
 
 // An import writes only what differs on its own host, and a wait is content with a later version of a path. So after the wait, the

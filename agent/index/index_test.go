@@ -13,7 +13,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestIndexKeys(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 const (

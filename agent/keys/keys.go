@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record/wire"
-	"syncagent/internal/secret"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/usertext"
 )
 
 // Block is the type of the PEM block of a key: PKCS#8, RFC 5958, as openssl genpkey -algorithm ed25519 writes it.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/internal/secret"
-	"syncagent/internal/shell"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/usertext"
 )
 
 // Pair reads a certificate, with those that lead to its authority, and its key. Both files may be PEM or DER, and the

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // SignOfLife is how often an idle watch or connection sends something. Proxies usually end one after 30 to 60 seconds of silence.

@@ -12,8 +12,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // This file tells callers what the agent does not know. What a caller hears of paths that it may not read follows from the policy

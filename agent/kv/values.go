@@ -16,9 +16,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
-	"syncagent/internal/ioerr"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/sys/pause"
 )
 
 // Values over 256 KiB go through the API in pieces: none is ever whole in memory.

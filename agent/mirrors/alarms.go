@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/conflict"
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

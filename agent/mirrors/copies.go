@@ -15,9 +15,9 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/internal/erasure"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/mirror"
 )
 

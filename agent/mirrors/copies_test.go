@@ -17,7 +17,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // These tests erase /app/site, whose old version is marked.

@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // In these tests, backends come and go faster than a wave passes.

@@ -14,7 +14,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // A host that leaves a group keeps the files of that group's services until somebody confirms their removal. Only syncagent-services

@@ -14,7 +14,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )

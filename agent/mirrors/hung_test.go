@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 )

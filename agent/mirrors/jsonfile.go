@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 )
 
 // readJSON reads a file of the agent into v. A file that is missing leaves v as it is.

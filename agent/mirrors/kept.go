@@ -11,8 +11,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

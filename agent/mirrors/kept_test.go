@@ -13,7 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror"
 )
 

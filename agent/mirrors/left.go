@@ -6,8 +6,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // Templates do not wait to hear from a host that has left, see silence.go. The policy tells that only of invited hosts. So after

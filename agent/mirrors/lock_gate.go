@@ -12,7 +12,7 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // In these tests, a change makes a template read other paths than its last good text has.

@@ -9,7 +9,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 const (

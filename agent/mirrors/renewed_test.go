@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // The hosts of these tests renew nothing by themselves, so each test decides who sees which version first.

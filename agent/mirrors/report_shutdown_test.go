@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"syncagent/internal/interrupt"
+	"syncagent/internal/sys/interrupt"
 )
 
 func TestServiceSaysThatItsHostStopsOnlyIfSystemdSaysSo(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )

@@ -25,8 +25,8 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/source"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // failingAgent fails the reports of a service with a code. Without one, it lets every change go.

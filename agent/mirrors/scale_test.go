@@ -9,7 +9,7 @@ import (
 
 	"syncagent/agent/alarm"
 	"syncagent/agent/config"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestManyMirrors needs some seconds, or a quarter of an hour if something looks at all pairs or reads a shared directory again.

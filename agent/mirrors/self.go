@@ -10,7 +10,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 	"syncagent/sync/trigger"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

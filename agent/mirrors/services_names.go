@@ -2,7 +2,7 @@ package mirrors
 
 import (
 	"syncagent/agent/api"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // serviceName matches the names that services can have. They are no paths, so metrics and the status page show them to everybody.

@@ -10,9 +10,9 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // wantRunOn requires that so many hosts have run their command with a word.

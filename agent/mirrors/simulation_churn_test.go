@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // While a bad site is in the store, hosts go off and return, and unrelated files are written. The site reaches two hosts at most, and

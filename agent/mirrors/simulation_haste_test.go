@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Here nothing has time to settle: writes, restarts and the repair come in the middle of trials, rollbacks and retries. Some services

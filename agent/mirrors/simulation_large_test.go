@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
 )

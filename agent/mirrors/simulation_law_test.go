@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
-	"syncagent/internal/testkit"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/test/testkit"
 )
 
 // The law: events that bring nothing new change nothing. A scenario runs twice. In the second run the backends renew a short TTL, the

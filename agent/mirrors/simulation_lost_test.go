@@ -10,7 +10,7 @@ import (
 
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )

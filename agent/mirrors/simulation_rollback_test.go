@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // loseBackupDuringTrial waits until the first host has the state of the store, and removes what it needs to go back: while it runs, or

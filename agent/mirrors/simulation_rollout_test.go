@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // The tests here let a rollout meet a stopped change of the same path.

@@ -21,7 +21,7 @@ import (
 	"syncagent/acl"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
 )
 

@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 )
 
 // onlyServices is an agent that takes reports, and does nothing else.

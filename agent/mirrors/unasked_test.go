@@ -11,7 +11,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror"
 )
 

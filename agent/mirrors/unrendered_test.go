@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // In these tests, a write leaves a template that cannot be rendered.

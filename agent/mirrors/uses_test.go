@@ -7,7 +7,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"syncagent/agent/hostlock"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
 )

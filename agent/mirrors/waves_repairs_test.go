@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // holdLogo has the first host refuse the site of a write. The second one takes only the logo of that write, and comes late.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
-	"syncagent/internal/testkit"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/test/testkit"
 )
 
 // shareApplication has both mirrors of each host roll back a change if the files of either have anything bad.

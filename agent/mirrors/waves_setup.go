@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"syncagent/agent/hostlock"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/wave"
 )
 

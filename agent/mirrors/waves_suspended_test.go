@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // In these tests, backends are refused behind a stopped change.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )

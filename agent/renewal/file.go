@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/atomicfile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // staleFault is how long a host may still report that it has refused a change that is gone. A service reports to its agent every second.

@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/sys/pause"
 )
 
 // A bystander is a host on which the steps have not shown that the change works. It was off, paused or failing, may not read the whole

@@ -9,8 +9,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/shell"
 )
 
 const (

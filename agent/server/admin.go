@@ -20,8 +20,8 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/dirsize"
-	"syncagent/internal/printable"
+	"syncagent/internal/sys/dirsize"
+	"syncagent/internal/text/printable"
 )
 
 // service serves all services but KV, Writes and Erasures. The calls that ask other hosts come from its Querier.

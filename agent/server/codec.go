@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"syncagent/agent/api"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // strictJSON is Connect's JSON codec with two differences: unknown fields are errors, since a misspelt "value" must not

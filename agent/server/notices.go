@@ -7,7 +7,7 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // endingInvitations returns a notice for each invitation that is due for renewal. It is no alarm, which all hosts would raise for a month.

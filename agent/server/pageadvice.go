@@ -5,7 +5,7 @@ import (
 	"html/template"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // command matches what stands in backticks, or a command of this program with its flags and placeholders. Hints are plain text for

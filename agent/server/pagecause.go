@@ -5,7 +5,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // causeTexts are for every viewer. They name no path, and reveal no more than the hint for the cause, which is public.

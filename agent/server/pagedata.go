@@ -18,8 +18,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/printable"
 	"syncagent/internal/progress"
+	"syncagent/internal/text/printable"
 )
 
 // The page is one HTML document without outside references. It is complete without JavaScript, which only keeps it up to date.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // This file serves Go's profiler at the addresses that `go tool pprof` knows. Importing net/http/pprof would also publish it on

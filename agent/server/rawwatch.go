@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 const (

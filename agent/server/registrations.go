@@ -9,7 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 // Registry is what the API needs of a registration.Registry.

@@ -22,7 +22,7 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // Members answers other members, and describes this host to the server.

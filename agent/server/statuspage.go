@@ -20,8 +20,8 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 const (

@@ -5,7 +5,7 @@ package services
 import (
 	"context"
 
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 // WarnOfExpiring names the files that some hosts remove or rewrite when they lose this service of a group.

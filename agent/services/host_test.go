@@ -23,10 +23,10 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
 	"syncagent/agent/services/unit"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
+	"syncagent/internal/text/lazyregexp"
 	"syncagent/sync/mirror"
 )
 

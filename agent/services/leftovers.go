@@ -22,8 +22,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )

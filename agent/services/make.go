@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"syncagent/agent/services/unit"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/shell"
-	"syncagent/internal/yamlscan"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/yamlscan"
 	"syncagent/sync/spec"
 )
 

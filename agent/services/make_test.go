@@ -13,7 +13,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/mirror"
 )
 

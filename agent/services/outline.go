@@ -8,7 +8,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"syncagent/internal/nesting"
+	"syncagent/internal/text/nesting"
 )
 
 // Outline is what identifies a published service.

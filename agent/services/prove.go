@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

@@ -16,7 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/registration"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/spec"
 )
 

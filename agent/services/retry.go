@@ -10,7 +10,7 @@ import (
 
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 )

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/pause"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/safepath"
 )
 
 // StateDir has all that the follower keeps. Only root can enter it. Tests change it.

@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 	"syncagent/sync/trigger"

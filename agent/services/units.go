@@ -14,8 +14,8 @@ import (
 
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/safepath"
 )
 
 // adoptUnits brings the memory in line with who owns each unit. The units of groups that it lacks are those of an earlier release, or of

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"syscall"
 
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/safepath"
 )
 
 // keptDeletes is how many of the newest deletes a deleteLog remembers at least. It never has more than twice as many.

@@ -10,7 +10,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // This file asks the agent about gaps. A gap is a value that exists but is missing from a list, because it has not arrived from

@@ -8,8 +8,8 @@ import (
 	"math"
 	"path/filepath"
 
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/safepath"
 )
 
 // unknownSerial stands for the serial of a policy that could not be read. No agent has a later one.

@@ -14,8 +14,8 @@ import (
 	"sync"
 
 	"syncagent/agent/rollout"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/atomicfile"
 )
 
 // Taken remembers the rollouts that this host has taken, so that it takes each one once. When the policy takes away a right of the

@@ -18,9 +18,9 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/internal/safepath"
-	"syncagent/internal/shell"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/usertext"
 )
 
 // Service describes a systemd service that runs the agent.

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/agent/config"
-	"syncagent/internal/safepath"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/text/usertext"
 )
 
 // A configuration with an invitation is private to root, and the agent has to read it. It must not own the file: root's services trust

@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/agent/config"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/shell"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/mirror"
 )
 

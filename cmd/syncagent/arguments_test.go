@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestEveryFlagComesFromTheEnvironment checks that a variable sets each flag of each command, and that no variable sets two.

@@ -10,7 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.yaml.in/yaml/v3"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 const pipelineFile = "../../configs/github-actions.yml"
@@ -86,7 +86,7 @@ func TestClientForMacOSLinksNoAgent(t *testing.T) {
 	}
 	for dep := range strings.FieldsSeq(string(out)) {
 		switch strings.TrimPrefix(dep, "syncagent/") {
-		case "agent/config", "crdtstore", "p2p", "sync/mirror", "sync/trigger", "internal/safepath", "internal/children", "internal/mountpoint", "internal/writing":
+		case "agent/config", "crdtstore", "p2p", "sync/mirror", "sync/trigger", "internal/sys/safepath", "internal/sys/children", "internal/sys/mountpoint", "internal/sys/writing":
 			t.Errorf("the client links %s: the file that imports it needs the constraint linux && !client", dep)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Each call of the command line initialises every package that is linked, so those that nothing here needs stay out.

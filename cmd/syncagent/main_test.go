@@ -14,7 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"syncagent/agent/importer"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 	"syncagent/test/process"
 )
 

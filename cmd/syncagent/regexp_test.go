@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // A mistyped expression panics at its first use, which may be on the path of a rare error.

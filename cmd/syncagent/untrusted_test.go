@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 const (

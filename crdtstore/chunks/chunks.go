@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // Ref names a stored chunk. The versions of a path share chunks, two paths do not: otherwise anyone who knows a chunk's ID, or

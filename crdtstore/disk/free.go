@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 
 	"golang.org/x/sys/unix"
 )

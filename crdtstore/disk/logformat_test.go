@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // loggedRows returns the files of a DB that was killed after some commits, all of which are in its log, and the log.

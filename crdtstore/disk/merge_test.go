@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestCloseWaitsForAMerge: the store is closed while badger still merges tables for a caller that has given up.

@@ -13,7 +13,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // dueForAMerge returns a DB whose mergers rest until resume is called. It has enough tables for a merge, and rows for several new ones.

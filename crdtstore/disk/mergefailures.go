@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // badger would repeat a failed merge twenty times a second. Instead the mergers rest for as long as merges have been failing, within

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // badger merges tables on two goroutines, each of which looks for work twenty times a second. That would be more than half of the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgraph-io/ristretto/v2/z"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // mergersRun asks badger itself.

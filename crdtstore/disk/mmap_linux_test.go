@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestNewMappingsHaveBlocks holds that badger never writes to a page without a block: it also notices when

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // Recover copies file by file, and every version of a row keeps its timestamp. So the order of the files does not matter, a row that

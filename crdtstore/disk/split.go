@@ -6,7 +6,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // A transaction of badger may take 15 % of a memtable, 1.2 MB, but the largest block makes up to 2.3 MB of rows. Such a

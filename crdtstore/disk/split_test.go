@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/crdtstore/disk/disktest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func openTestBadger(t *testing.T, dir string) *DB {

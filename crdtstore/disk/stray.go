@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // ownName matches the names of tables and logs.

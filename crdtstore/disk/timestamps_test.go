@@ -7,7 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // A view shows its moment, whatever is committed and compacted meanwhile. Once it is closed, what only it could see goes.

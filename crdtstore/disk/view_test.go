@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // A view uses its cursors again, and steps to keys that are near. Whatever was scanned before, a scan must find the rows of a sorted list.

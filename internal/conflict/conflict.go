@@ -14,7 +14,7 @@ import (
 	"fmt"
 
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // MaxBatch is the most conflicts in a list of a Request or in its answer.

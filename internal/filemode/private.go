@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // KeepsOthersOut reports whether a mode keeps other users from reading a file.

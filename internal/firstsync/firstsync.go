@@ -14,7 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 )
 
 // Stage is how far a host is with its first sync. It only grows. Hosts send each other these numbers.

@@ -24,10 +24,10 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/safepath"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // The reason of a wait travels between hosts as text, which always has this form:

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // The simulation runs the rounds of several hosts in single steps, in a random order. It has the real Decide, and models of the stores,

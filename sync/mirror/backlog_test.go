@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/trigger"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // renderInto returns a mirror of one file in the bench's directory, as a template has.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"sync"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // inbox collects the changes that a watch reports while a mirror is busy, and hands on those of a write when all of them are there. A

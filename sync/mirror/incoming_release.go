@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/statedir"
 )

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/trigger"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/trigger"
 )

@@ -11,8 +11,8 @@ import (
 
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/filter"
-	"syncagent/internal/pause"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"

@@ -9,7 +9,7 @@ import (
 	"os"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/trigger"
 )
 

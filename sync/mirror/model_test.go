@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // model is a deliberately simple idea of what a mirror may do to a directory.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"syncagent/internal/lease"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/rootdir"

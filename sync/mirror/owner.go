@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/tree"
 )

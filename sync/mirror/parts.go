@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/displaced"
 	"syncagent/sync/mirror/internal/fsys"

@@ -15,7 +15,7 @@ import (
 	"syncagent/internal/filter"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/desired"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"syncagent/internal/fault"
 	"syncagent/internal/record"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

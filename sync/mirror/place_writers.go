@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"syncagent/internal/writing"
+	"syncagent/internal/sys/writing"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/statedir"
 	"syncagent/sync/mirror/internal/tree"

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // pushBench is a bench whose mirror goes the other way.

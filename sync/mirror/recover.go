@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

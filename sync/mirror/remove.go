@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"maps"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/trigger"
 )

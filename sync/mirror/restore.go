@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/internal/fault"
 	"syncagent/internal/progress"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/pause"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/pause"
-	"syncagent/internal/testkit"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/tree"
 	"syncagent/sync/trigger"

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )

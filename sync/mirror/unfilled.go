@@ -9,7 +9,7 @@ import (
 	"path"
 	"path/filepath"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/rootdir"

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Fault is one thing that is wrong with an entry.

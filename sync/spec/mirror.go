@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // The modes of a mirror.

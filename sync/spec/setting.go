@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/shell"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/usertext"
 )
 
 // Entry is a pointer to a Mirror, Template, Registration or Trigger.

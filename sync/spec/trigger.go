@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Trigger is a command that runs after mirrored files changed.

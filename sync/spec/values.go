@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Duration is a time.Duration that is written as in Go ("1h30m") or in whole days ("7d").

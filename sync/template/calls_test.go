@@ -9,7 +9,7 @@ import (
 	"text/template"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // allocatedBy returns the bytes that the process allocates while fn runs. Its callers are not parallel tests.

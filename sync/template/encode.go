@@ -9,7 +9,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // The functions that write a format. Its consumer reads the same values back, or they fail. run.call has measured their arguments.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/ioerr"
-	"syncagent/internal/safepath"
-	"syncagent/internal/writing"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/sys/writing"
 	"syncagent/sync/mirror"
 )
 

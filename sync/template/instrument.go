@@ -8,7 +8,7 @@ import (
 	"text/template"
 	"text/template/parse"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // text/template has no limits of its own, and passes over what is absent. So calls that count and check are added to the parsed template.

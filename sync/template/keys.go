@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // This file has what confd and consul-template add to the meaning of a key: the one limits a template to some keys, and the other lets a key

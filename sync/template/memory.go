@@ -13,9 +13,9 @@ import (
 	"strings"
 	"syscall"
 
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/mirror"
 )
 

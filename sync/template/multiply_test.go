@@ -18,7 +18,7 @@ import (
 	"text/template"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var functionCalls = flag.Int("calls", 3, "how often TestG10_NoFunctionMakesMuchOfLittle calls each function")

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"slices"
 
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // This file has what other hosts may learn about a template. They may read its values, but perhaps not its text.

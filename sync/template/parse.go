@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"syncagent/internal/yamltext"
+	"syncagent/internal/text/yamltext"
 )
 
 // The functions that read JSON and YAML. Their errors quote nothing of the text.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // wide matches a verb with a width or a precision of four digits.

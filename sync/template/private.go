@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // ErrMode is wrapped by the error of a rendering whose file would either expose a secret, or become private although nobody asked for that.

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"syncagent/internal/filemode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
 )
 

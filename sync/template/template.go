@@ -26,8 +26,8 @@ import (
 	"text/template/parse"
 	"time"
 
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // Functions names a set of functions. Some have one name in both sets and do something else.

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v2"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // toYAML uses the library of consul-template, to write the same bytes. That library cannot be told how to write a scalar. So where it

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 

@@ -23,10 +23,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/children"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/pause"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/children"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/lazyregexp"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/children"
+	"syncagent/internal/sys/children"
 )
 
 // lateOutput is how long output is still collected after a command has ended, if a process that it started holds the pipe open.

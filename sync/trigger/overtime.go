@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // A command that restarts a slow application would abort, with each retry, the start that the run before it has begun. So each timeout

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // needs stands for a command that takes so long.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/pause"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/stall"
 )
 
 // maxFirstLine is how much of a script Linux reads to find its interpreter.

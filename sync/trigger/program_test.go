@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 )
 
 func TestProgramThatHangsIsNotStarted(t *testing.T) {

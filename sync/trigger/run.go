@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // askAgain is the time between two calls of Options.MayRun for a command that is due.

@@ -27,8 +27,8 @@ import (
 	"unicode/utf8"
 
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/text/usertext"
 	"syncagent/sync/spec"
 )
 

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/fault"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/test/fault"
 )
 
 // state is one trigger and what it has not seen yet.

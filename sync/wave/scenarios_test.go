@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func writes(count int, gap time.Duration, each, last effect) (w []release) {

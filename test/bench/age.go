@@ -17,8 +17,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
 	"syncagent/crdtstore"
-	"syncagent/internal/aged"
 	"syncagent/internal/record"
+	"syncagent/internal/test/aged"
 	"syncagent/test/process"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestMain lets the test's program play the other parts, too, when it starts itself once more.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/aged"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
+	"syncagent/internal/test/aged"
 	"syncagent/test/process"
 )
 

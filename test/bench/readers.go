@@ -19,8 +19,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/mirrors"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	filemirror "syncagent/sync/mirror"
 	"syncagent/test/process"
 )

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/test/process"
 )
 

@@ -2,7 +2,7 @@ package e2e
 
 import (
 	"fmt"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/test/process"
 	"testing"
 	"time"

@@ -17,7 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 )
 

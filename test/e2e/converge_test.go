@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 )
 

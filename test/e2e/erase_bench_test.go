@@ -20,8 +20,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/keys"
 	"syncagent/internal/erasure"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/test/process"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"sync"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 	"testing"
 	"time"

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 )
 

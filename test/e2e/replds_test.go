@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/agent/rollout"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/process"
 	"testing"
 	"time"

@@ -3,7 +3,7 @@ package hosts
 import (
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestFrozenServices: the files of a stopped and of a masked service keep what the operator has written.

@@ -3,7 +3,7 @@ package hosts
 import (
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestGit types the page on the guide's fleet, from the admin's machine.

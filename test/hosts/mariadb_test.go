@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var mariaDB = app{

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // TestOnCall types the recipes for incidents on three hosts with a services file, waves and a key for deploys. What nginx answers decides.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // certificate makes the directory new-certificate for web1, with a name to tell it by.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // defaultRoute gives a host the route from which {address} comes, also after a reboot or a lost link.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 const runbooksPage = "docs/runbooks.md"

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Everything is the rule by which every host reads and writes everything.

@@ -14,7 +14,7 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/wire"
 )
 

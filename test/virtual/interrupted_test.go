@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/wire"
 )
 

@@ -20,7 +20,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/client/datastore"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var long = flag.Bool("long", false, "run all of go-datastore's suite, not a sample")

@@ -11,7 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 const retry = time.Second // after a watch has failed

@@ -9,7 +9,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // LocalRule says what a user or a group of this host may do by the socket, or a name in a certificate over TLS.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // For LoadCredential=NAME:SOCKET, systemd connects, sends nothing, and takes all bytes up to the end of the connection for the

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 )
 
 func TestFilesOnAHungMountHoldUpNothing(t *testing.T) {

@@ -30,10 +30,10 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
-	"syncagent/internal/secret"
-	"syncagent/internal/stall"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/usertext"
 )
 
 // Config says where the API listens and who may call it. All but Socket and TLS.Listen can change while it does.

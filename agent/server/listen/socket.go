@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // Socket is a unix socket, and who can open it.

@@ -21,8 +21,8 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/agent/server/access"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/secret"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/secret"
 )
 
 // TLS says where and with which files the API is served by TLS. Without Listen it is not.

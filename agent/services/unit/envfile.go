@@ -17,8 +17,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/systemd"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/spec"
 )
 

@@ -1,6 +1,6 @@
 package unit
 
-import "syncagent/internal/safepath"
+import "syncagent/internal/sys/safepath"
 
 // NoteNoValue says so if a mirror without values has made nothing at its destination.
 func NoteNoValue(note Printf, destination string) {

@@ -16,9 +16,9 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/ioerr"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/spec"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/systemd"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/template"
 )
 

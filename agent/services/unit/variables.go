@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // This file has the syntax of systemd's EnvironmentFile=.

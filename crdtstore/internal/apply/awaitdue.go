@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // AwaitDue returns when the admissions that have come are judged, and the view has all versions that are due by now. After the clock was

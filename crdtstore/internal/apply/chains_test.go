@@ -14,7 +14,7 @@ import (
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/schema/schematest"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var seeds = flag.Int("seeds", 50, "random histories of chains")

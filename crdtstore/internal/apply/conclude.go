@@ -3,7 +3,7 @@ package apply
 import (
 	"time"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // conclude ends a committed turn: it syncs the rows to disk if anybody relies on them, and only then lets others learn of the turn.

@@ -6,7 +6,7 @@ import (
 
 	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // As the disk fills, the store refuses more and more from outside. Bulk stops first, so that one host's dumps keep no certificate out,

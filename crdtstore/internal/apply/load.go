@@ -9,8 +9,8 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/fault"
 	"syncagent/internal/record"
+	"syncagent/internal/test/fault"
 )
 
 // load reads what the apply loop keeps in memory, or makes a new store.

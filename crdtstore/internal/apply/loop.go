@@ -31,12 +31,12 @@ import (
 	"syncagent/crdtstore/internal/missing"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/dirsize"
 	"syncagent/internal/erasure"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/logburst"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/dirsize"
+	"syncagent/internal/sys/logburst"
+	"syncagent/internal/sys/pause"
 )
 
 // Errors that callers tell apart. They come wrapped, with what and where.

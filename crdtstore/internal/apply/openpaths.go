@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // OpenPath is how far the erasure of a path has come, by the last look at its slots.

@@ -8,7 +8,7 @@ import (
 
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // After an erasure, dropped bytes must leave the segments and the files of the database. Row mq says that this is due. Another goroutine

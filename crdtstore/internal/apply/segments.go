@@ -15,7 +15,7 @@ import (
 	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // The entries of large writes lie in segments: files beside the chunks of large values. A turn writes and syncs at most one,

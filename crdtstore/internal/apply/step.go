@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"syncagent/crdtstore/internal/chain"
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // Step makes one turn: it takes what is ready, commits all of it at once, and concludes it. An error means that the process must

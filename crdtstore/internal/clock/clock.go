@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // Source is where a store gets the time from. Tests have their own.

@@ -3,8 +3,8 @@ package feed
 import (
 	"sync"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // Subscribers are the watches that wait for a change of the feed. The zero value has none.

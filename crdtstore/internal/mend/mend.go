@@ -35,8 +35,8 @@ import (
 	"syncagent/crdtstore/internal/chain"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
-	"syncagent/internal/fault"
 	"syncagent/internal/record"
+	"syncagent/internal/test/fault"
 )
 
 // Config is what Rows works with.

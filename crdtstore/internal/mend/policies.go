@@ -7,7 +7,7 @@ import (
 	"syncagent/crdtstore/disk"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // signatureLines matches the end of a signed policy.

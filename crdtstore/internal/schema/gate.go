@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // gate counts the users of a database, and can hold new ones back. Any goroutine may enter and leave. One at a time may call the other methods.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // Rewritable is a DB that can be replaced by a copy of its rows while it is in use (rewrite.go). The copy has the same rows, so users notice

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/internal/fault"
-	"syncagent/internal/mountpoint"
+	"syncagent/internal/sys/mountpoint"
+	"syncagent/internal/test/fault"
 )
 
 // A rewrite of a running store leaves the same directories behind as one at a start (scrub.go), so the next start of any release mends

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"syncagent/crdtstore/disk"
-	"syncagent/internal/fault"
+	"syncagent/internal/test/fault"
 )
 
 // badger keeps deleted bytes in its files until it happens to rewrite them. So after entries were dropped because the right

@@ -23,8 +23,8 @@ import (
 	envelope "github.com/libp2p/go-libp2p/core/record"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/sys/atomicfile"
 	"syncagent/p2p/internal/codec"
 )
 

@@ -31,8 +31,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/addrbook"
 	"syncagent/p2p/internal/nethost"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/peeraddr"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/nethost"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/p2p/internal/codec"
 	"syncagent/p2p/limits"
 )

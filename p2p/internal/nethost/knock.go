@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"golang.org/x/net/ipv4"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // A dial by QUIC sends 13 KB to an address where nobody is. A knock asks with 43 bytes whether that is worth it. It looks like a packet

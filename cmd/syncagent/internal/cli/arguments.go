@@ -11,9 +11,9 @@ import (
 	"syncagent/agent/client"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
-	"syncagent/internal/secret"
-	"syncagent/internal/stall"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/secret"
+	"syncagent/internal/text/usertext"
 )
 
 // All arguments, flags and variables of a command are checked here and in variables.go before it runs. Scripts and services fail in a few ways,

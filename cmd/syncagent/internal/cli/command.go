@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"syncagent/agent/api"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // RunFunc is the RunE of a cobra.Command.

@@ -11,8 +11,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/printable"
 	"syncagent/internal/record"
+	"syncagent/internal/text/printable"
 )
 
 // completionTime limits a completion: no suggestion is better than a slow one.

@@ -11,7 +11,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/systemd"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // ClientOnly says that the program was built without the agent and its configuration.

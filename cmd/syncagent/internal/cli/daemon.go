@@ -9,10 +9,10 @@ import (
 	"syscall"
 
 	"syncagent/cmd/syncagent/internal/memory"
-	"syncagent/internal/children"
-	"syncagent/internal/logpipe"
-	"syncagent/internal/pause"
-	"syncagent/internal/printable"
+	"syncagent/internal/sys/children"
+	"syncagent/internal/sys/logpipe"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/printable"
 )
 
 // BecomeDaemon prepares a command that runs until it is stopped. Call it before making a logger or reading a file. Afterwards the reader

@@ -7,8 +7,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/client"
-	"syncagent/internal/interrupt"
-	"syncagent/internal/printable"
+	"syncagent/internal/sys/interrupt"
+	"syncagent/internal/text/printable"
 )
 
 // Env is the environment of one run of the program: its streams, its global flags and its client of the agent.

@@ -10,8 +10,8 @@ import (
 	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
-	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/ioerr"
 )
 
 // Exit codes are part of the released interface.

@@ -7,8 +7,8 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/printable"
 	"syncagent/internal/record"
+	"syncagent/internal/text/printable"
 )
 
 // TimeOf returns the time of an HLC reading, or "-" if it is invalid.

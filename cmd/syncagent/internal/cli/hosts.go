@@ -15,7 +15,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // WaitSlack is the time that an agent has for its answer, in addition to the time that it waits for other hosts.

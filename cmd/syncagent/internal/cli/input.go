@@ -10,9 +10,9 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/ioerr"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/usertext"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/usertext"
 )
 
 // OpenFile opens a file that the user named. What names its role in errors.

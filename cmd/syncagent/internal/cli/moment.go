@@ -4,7 +4,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // A time that a command prints selects the same version when it is typed back. Versions are dated to the millisecond, so a whole

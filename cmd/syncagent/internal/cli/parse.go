@@ -9,8 +9,8 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/usertext"
 )
 
 // ParsePositive reads a duration above zero, such as 90s, 12h or 30d. The error does not quote other text: it may be a misplaced

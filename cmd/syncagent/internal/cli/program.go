@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"syncagent/internal/interrupt"
-	"syncagent/internal/logpipe"
+	"syncagent/internal/sys/interrupt"
+	"syncagent/internal/sys/logpipe"
 )
 
 // Program is a tree of commands. Package main has the whole tree; a test can run a part of it.

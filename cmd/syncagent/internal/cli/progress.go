@@ -12,8 +12,8 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/pause"
-	"syncagent/internal/printable"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/printable"
 )
 
 const progressEvery = 200 * time.Millisecond

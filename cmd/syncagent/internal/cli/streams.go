@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"syncagent/agent/keys"
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 // Output is standard output. It keeps the first error, so commands can print without checking: Program.Run reports it at the end.

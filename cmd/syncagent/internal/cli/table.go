@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/printable"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/printable"
 )
 
 // Colour is an ANSI colour code.

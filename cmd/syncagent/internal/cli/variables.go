@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/usertext"
 )
 
 // VariableOf returns the environment variable of a flag: SYNCAGENT_FLAG for a global flag, and SYNCAGENT_COMMAND_FLAG for a command's

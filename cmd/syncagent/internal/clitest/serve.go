@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // ServeKV is Serve for the calls that read and write values.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 var shells = []string{"bash", "zsh", "fish", "powershell"}

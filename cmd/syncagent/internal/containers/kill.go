@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/lazyregexp"
 	"syncagent/sync/trigger"
 )
 

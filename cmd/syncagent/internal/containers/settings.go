@@ -6,7 +6,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )

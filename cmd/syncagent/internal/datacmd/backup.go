@@ -17,7 +17,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/ioerr"
+	"syncagent/internal/sys/ioerr"
 )
 
 type backupOptions struct {

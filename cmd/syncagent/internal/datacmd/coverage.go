@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // This file has the words for what a backup does not cover.

@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/backup"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/ioerr"
+	"syncagent/internal/sys/ioerr"
 )
 
 // This file protects the earlier backup, which a new one is about to replace.

@@ -21,10 +21,10 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/interrupt"
-	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/interrupt"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/text/shell"
 )
 
 type exportOptions struct {

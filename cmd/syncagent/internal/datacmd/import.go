@@ -20,7 +20,7 @@ import (
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // importFormats are those of --format.

@@ -10,7 +10,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // endless is a JSON line with a value of size bytes. While it is read, it measures how much the live heap has grown.

@@ -10,7 +10,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestImportWritesLargeFilesFirstAndListsThemByName(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // numbered returns so many names that begin with stem.

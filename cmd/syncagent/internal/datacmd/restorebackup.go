@@ -23,7 +23,7 @@ import (
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 type restoreBackupOptions struct {

@@ -16,7 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 type applyOptions struct {

@@ -18,8 +18,8 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filter"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // Limits of a deploy file.

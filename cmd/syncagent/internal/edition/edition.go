@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 var comment = lazyregexp.New(`(?m)^# edition (\d{1,18}) (\d{1,18})[ \t]*\r?(?:\n|\z)`)

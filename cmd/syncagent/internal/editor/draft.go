@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Text describes the content that a command such as `syncagent edit` opens in the user's editor, and the hints to print if that fails.

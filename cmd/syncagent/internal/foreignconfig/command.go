@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/shell"
 )
 
 // fileOfConfd matches the placeholders by which a command of confd names its file.

@@ -19,10 +19,10 @@ import (
 	"github.com/hashicorp/hcl/hcl/parser"
 
 	"syncagent/agent/config"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/nesting"
-	"syncagent/internal/usertext"
-	"syncagent/internal/yamltext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/nesting"
+	"syncagent/internal/text/usertext"
+	"syncagent/internal/text/yamltext"
 	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )

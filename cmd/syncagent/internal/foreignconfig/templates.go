@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/agent/config"
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 // Templates returns the setting templates for a configuration of consul-template or confd: a file, or a directory with everything

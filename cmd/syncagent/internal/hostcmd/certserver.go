@@ -16,7 +16,7 @@ import (
 
 	"syncagent/agent/certs"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
 )
 
 // CertServer returns the command `syncagent cert server`.

@@ -19,7 +19,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 type configCheckOptions struct{ strict bool }

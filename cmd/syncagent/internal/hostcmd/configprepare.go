@@ -11,7 +11,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
 )
 
 // ConfigPrepare returns the command `syncagent config prepare`.

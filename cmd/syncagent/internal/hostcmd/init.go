@@ -18,8 +18,8 @@ import (
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/text/shell"
 )
 
 type initOptions struct {

@@ -21,9 +21,9 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/text/shell"
 )
 
 // fleetFlags have a meaning only with --fleet.

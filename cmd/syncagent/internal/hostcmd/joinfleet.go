@@ -10,8 +10,8 @@ import (
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // A host usually takes the file of `init --fleet` as its configuration. A container cannot, if that file is a read-only secret: the

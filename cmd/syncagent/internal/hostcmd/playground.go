@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 const playgroundIntro = `

@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 const drainManual = "registrations.md#drain-a-host"

@@ -14,7 +14,7 @@ import (
 
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // packagedHost makes a directory look like a host whose service runs as the user nobody. It returns the directory.

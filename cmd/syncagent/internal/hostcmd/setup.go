@@ -26,8 +26,8 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/configs"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/text/shell"
 )
 
 // What init and join have in common: where they put files, what they find there, and the settings that they write.

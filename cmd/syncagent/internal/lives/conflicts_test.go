@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/trigger"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Some rules are for a meeting of features that only one seed in hundreds produces. Each has a story here: a fleet and a history that are

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Tables of examples miss the pair of features that nobody thought of. So here a seed makes a fleet and its history, and a judge compares

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // expect fails unless a command has ended with this code, and has printed a match of the pattern on standard error.

@@ -14,7 +14,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // This file tests the law of exit code 0. On any host, a command or a call of the API has the effect that it would have with full rights,

@@ -23,7 +23,7 @@ import (
 	"testing/synctest"
 
 	"syncagent/acl"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/p2p"
 	"syncagent/test/member"
 )

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // cluster is three hosts that run an application together, and ci, which writes its files. Commands take no virtual time, so a member

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // An agent waits for ten minutes in one call.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestWaitNamesTheFullNameOfAHost(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // In these tests, two of three shops are off during a rollout, and another change is stopped.

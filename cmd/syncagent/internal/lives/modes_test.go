@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // The judge of this test knows only how the kernel treats a user who neither owns a file nor is in its group.

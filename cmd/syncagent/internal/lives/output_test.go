@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // quoted is a value that shopMirror refuses, and that its command then prints.

@@ -19,7 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Mirrors and templates must treat a secret alike, wherever they run. So one host has a reader of every kind, all of the values below

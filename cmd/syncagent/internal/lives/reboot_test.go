@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // In these tests, a shop has a service beside the mirror of its agent, and that agent restarts around a rollout.

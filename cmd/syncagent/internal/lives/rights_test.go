@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // An administrator loses data only by asking for it. The model knows what was deployed, and nothing of void versions or keep lines.

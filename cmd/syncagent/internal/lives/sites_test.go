@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/test/wire"
 )
 

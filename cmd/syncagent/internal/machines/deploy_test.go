@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // repository is what `plan` and `apply` read.

@@ -19,7 +19,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 var edits = flag.Int("edits", 6, "how many edits TestRandomEditsAreAllOrNothing makes; every six have one of each kind")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // 0.9.0 made no flag of `strict_expiry: false`, which was its default. After an upgrade, the file in force has to give the service that flag.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // Only the group may read /p0. What has a TTL goes with the host's membership, and the rest with a confirmation.

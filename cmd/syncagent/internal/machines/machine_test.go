@@ -22,7 +22,7 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/commands"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // machineVariable names the directory of a machine. With it, the test binary is that machine's syncagent or systemctl.

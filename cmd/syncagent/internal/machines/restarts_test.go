@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // cluster is a fleet whose hosts restart an application under a lock. The command of each edit notes when it takes that down and up.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // withCommand writes a services file with one mirror, and returns its name. The command notes its host and its label in the file

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 const (

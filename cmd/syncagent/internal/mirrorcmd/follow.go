@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/trigger"
 )
 

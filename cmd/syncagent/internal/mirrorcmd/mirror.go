@@ -19,7 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 	"syncagent/sync/trigger"

@@ -16,7 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/mirror"
 	"syncagent/sync/template"
 )

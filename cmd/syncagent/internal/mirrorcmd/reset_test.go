@@ -13,7 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // resettable is an agent with a halted mirror. It notes which resets were dry runs.

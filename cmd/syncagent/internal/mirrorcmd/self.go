@@ -12,11 +12,11 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/lease"
-	"syncagent/internal/pause"
-	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/safepath"
 )
 
 // nameAgain is how often a mirror or template with {self} asks for the name of its host.

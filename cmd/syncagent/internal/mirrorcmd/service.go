@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/spec"
 )
 

@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/mirror"
 )
 

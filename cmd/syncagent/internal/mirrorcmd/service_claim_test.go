@@ -12,8 +12,8 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // makeService runs `syncagent mirror` while the agent is down.

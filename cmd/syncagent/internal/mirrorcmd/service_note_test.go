@@ -14,7 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/spec"
 )
 

@@ -23,10 +23,10 @@ import (
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
-	"syncagent/internal/testkit"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/test/testkit"
+	"syncagent/internal/text/lazyregexp"
 	"syncagent/sync/template"
 )
 

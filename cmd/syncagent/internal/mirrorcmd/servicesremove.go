@@ -10,8 +10,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/safepath"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/sys/safepath"
 )
 
 // ServicesRemove returns the command `syncagent services remove`.

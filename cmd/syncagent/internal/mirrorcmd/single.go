@@ -7,7 +7,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/client"
 	"syncagent/agent/mirrors"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/spec"
 )
 

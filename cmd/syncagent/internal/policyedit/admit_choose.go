@@ -12,9 +12,9 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/shell"
 )
 
 // chooseHosts returns the hosts that the lines or names mean, or all that wait, without those that are admitted already.

@@ -11,8 +11,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/usertext"
 )
 
 var (

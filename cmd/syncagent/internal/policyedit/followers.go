@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 const (

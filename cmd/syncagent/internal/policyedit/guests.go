@@ -15,7 +15,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Agents of all releases judge an invited host by the text alone as soon as the text has its name. A text that only puts it into a group

@@ -16,7 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // A host accepts an order to erase only from a present admin. So after a handover, a new key signs the standing orders again, for the

@@ -11,7 +11,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Unless told otherwise, `revoke` keeps the versions that it would void. These are not all that the key has signed. A keep line overrides

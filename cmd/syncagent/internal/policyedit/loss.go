@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // The policy in force judges the whole past. So a new one can take values away, bring deleted ones back, and leave values without a

@@ -10,7 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Pending lists the hosts that wait for admission.

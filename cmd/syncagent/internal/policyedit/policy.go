@@ -14,8 +14,8 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/signing"
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // A command that loses the race against another change starts again after a random time. One of the racing commands wins each round.

@@ -15,7 +15,7 @@ import (
 	"syncagent/agent/inforce"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 // A policy is made on one host, which may be cut off. That refuses no change. But before a change that keeps versions, the command says

@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // This file is `acl admit --replace` where the old or the new host came by an invitation. The two then have different names in the

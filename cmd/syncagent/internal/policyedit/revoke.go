@@ -18,7 +18,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // maxKeepFile bounds a list of versions, in bytes: as many as a policy can keep, with long paths beside them.

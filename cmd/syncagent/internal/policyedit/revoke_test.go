@@ -8,7 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestRevocationWarnsIfItCannotRunTheTests(t *testing.T) {

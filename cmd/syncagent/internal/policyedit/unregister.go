@@ -11,8 +11,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/pause"
-	"syncagent/internal/shell"
+	"syncagent/internal/sys/pause"
+	"syncagent/internal/text/shell"
 )
 
 // A host that loses its place must leave every list, although it may be off. Its registrations are no loss, and get no keep lines, so

@@ -9,7 +9,7 @@ import (
 	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // waysBack returns the open invitations by which the host with a key could join again with a new one. Nobody knows which files a host

@@ -7,7 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 type continueOptions struct {

@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 	"syncagent/sync/trigger"
 )
 

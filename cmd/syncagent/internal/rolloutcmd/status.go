@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Status returns the command `syncagent rollout status`.

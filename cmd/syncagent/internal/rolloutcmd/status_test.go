@@ -12,7 +12,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // statusOnly is what an agent answers a caller that may not see the policy.

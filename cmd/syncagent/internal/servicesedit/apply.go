@@ -16,8 +16,8 @@ import (
 	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
-	"syncagent/internal/usertext"
-	"syncagent/internal/yamlscan"
+	"syncagent/internal/text/usertext"
+	"syncagent/internal/text/yamlscan"
 )
 
 // Options are the flags of Apply and Edit.

@@ -10,7 +10,7 @@ import (
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/edition"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // `services show` ends its output with the serial of the file, so that apply knows which changes an edited copy has seen. The line is

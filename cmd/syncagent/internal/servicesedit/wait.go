@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // defaultWait is how long --wait waits at least without --timeout. Each step of the waves restarts services.

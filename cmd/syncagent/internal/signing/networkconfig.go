@@ -14,9 +14,9 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
-	"syncagent/internal/ioerr"
 	"syncagent/internal/record"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/sys/safepath"
 )
 
 // FindNetwork returns the network of the configuration. With --server or --socket it is that of the agent, and a configuration that

@@ -14,7 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // pausable is an agent that notes which calls came.

@@ -16,8 +16,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/printable"
 	"syncagent/internal/progress"
+	"syncagent/internal/text/printable"
 )
 
 type statusOptions struct{ all bool }

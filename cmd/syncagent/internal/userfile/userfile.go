@@ -10,9 +10,9 @@ import (
 	"strings"
 	"syscall"
 
-	"syncagent/internal/atomicfile"
-	"syncagent/internal/ioerr"
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // KeepMode is the mode that keeps the mode, owner and group of the existing file. An agent may need them to read it.

@@ -14,9 +14,9 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/lazyregexp"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/shell"
 )
 
 // setMode sets the permission bits of a put, such as 0600. Empty keeps the mode of the path, "default" removes it. The error does not

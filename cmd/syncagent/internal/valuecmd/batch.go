@@ -20,7 +20,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // The store allows a value at a path that has others below it, but no mirror can write both. So a copy makes no such pair of a value that

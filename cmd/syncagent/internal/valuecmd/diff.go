@@ -12,7 +12,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Diff returns the command `syncagent diff`.

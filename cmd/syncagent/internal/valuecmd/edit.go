@@ -14,7 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // Edit returns the command `syncagent edit`.

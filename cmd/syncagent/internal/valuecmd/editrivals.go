@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // edited is an edit that has ended.

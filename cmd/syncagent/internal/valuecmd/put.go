@@ -20,8 +20,8 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
-	"syncagent/internal/shell"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/shell"
+	"syncagent/internal/text/usertext"
 )
 
 type putOptions struct {

@@ -14,7 +14,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // oneDeleted is an agent on which /d/a was deleted.

@@ -12,7 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // restoreDeleted restores what was deleted. What has expired stays away. Of several deletes, some were probably meant, so it asks first.

@@ -17,7 +17,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 type rmOptions struct {

@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func TestManyPathsAreDeletedInTheOrderOfTheStore(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // AddMakePrivateFlag adds --make-private.

@@ -13,7 +13,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 // An agent that does not answer whether others have a write changes nothing about its being stored: exit code 7.

@@ -9,8 +9,8 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/printable"
 	"syncagent/internal/progress"
+	"syncagent/internal/text/printable"
 )
 
 // output is what a failed command has printed, with the first host that is known to have run it.

@@ -8,7 +8,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // withPathHints explains a wait that has failed because the hosts have nothing to do with its paths. Asked are the hosts that the

@@ -15,9 +15,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 const (

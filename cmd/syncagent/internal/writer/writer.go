@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/filemode"
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // slotBytes returns the size of one path in a block: the entry's ID, and a tag for each of its segments.

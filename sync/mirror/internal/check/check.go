@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/text/lazyregexp"
 	"syncagent/sync/mirror/internal/sandbox"
 	"syncagent/sync/trigger"
 )

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/safepath"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/sandbox"
 )

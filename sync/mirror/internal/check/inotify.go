@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/inotify"
+	"syncagent/internal/sys/inotify"
 	"syncagent/sync/mirror/internal/layout"
 )
 

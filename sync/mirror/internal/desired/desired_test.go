@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/internal/filter"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )

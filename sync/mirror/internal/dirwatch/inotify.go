@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/inotify"
+	"syncagent/internal/sys/inotify"
 )
 
 // watches reports changes in directories, as the kernel's inotify does. Unlike packages for all systems it says when a program

@@ -21,9 +21,9 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/mountpoint"
-	"syncagent/internal/safepath"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/mountpoint"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/layout"
 )
 

@@ -34,9 +34,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/internal/fault"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/plan"
 )

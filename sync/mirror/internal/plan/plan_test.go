@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"syncagent/internal/record"
-	"syncagent/internal/testkit"
+	"syncagent/internal/test/testkit"
 )
 
 func version(n int) record.Version {

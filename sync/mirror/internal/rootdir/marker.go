@@ -13,8 +13,8 @@ import (
 	"slices"
 	"syscall"
 
-	"syncagent/internal/fault"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
+	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/tree"

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"

@@ -27,7 +27,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/safepath"
+	"syncagent/internal/sys/safepath"
 	"syncagent/sync/mirror/internal/layout"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 )
 
 // A directory that a trial has made must go with it: nginx, for one, fails on a directory among its files. But a command may have started

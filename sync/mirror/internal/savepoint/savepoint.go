@@ -20,8 +20,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"syncagent/internal/atomicfile"
 	"syncagent/internal/progress"
+	"syncagent/internal/sys/atomicfile"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/tree"
 )

@@ -35,7 +35,7 @@ import (
 	"strings"
 	"time"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 )

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 )
 
 // Turn is mirror.Turn.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/pause"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
 )

@@ -26,7 +26,7 @@ import (
 
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/stall"
+	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"syncagent/internal/stall"
-	"syncagent/internal/writing"
+	"syncagent/internal/sys/stall"
+	"syncagent/internal/sys/writing"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"

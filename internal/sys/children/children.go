@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/pause"
+	"syncagent/internal/sys/pause"
 )
 
 var (

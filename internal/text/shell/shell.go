@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 // Quote returns text that a POSIX shell reads as exactly this word. An ordinary path or name stays as it is. The result is one line,

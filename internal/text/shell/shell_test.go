@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/printable"
+	"syncagent/internal/text/printable"
 )
 
 func TestOrdinaryWordsStayReadable(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/token"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/usertext"
 )
 
 // Tokenize returns the tokens of a text whose lines end in LF. Bytes that are not UTF-8 become U+FFFD; CheckText finds them.

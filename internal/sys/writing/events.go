@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/inotify"
+	"syncagent/internal/sys/inotify"
 )
 
 // process has the only inotify instance of this package: a user may have no more than 128 of them.

@@ -5,7 +5,7 @@ import (
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
-	"syncagent/internal/yamlscan"
+	"syncagent/internal/text/yamlscan"
 )
 
 // ParseYAML returns the syntax tree of a text, in which a key may be repeated. Its error is an *Error, or that of the parser.

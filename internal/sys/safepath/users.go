@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"syncagent/internal/mountpoint"
+	"syncagent/internal/sys/mountpoint"
 )
 
 // user is an untrusted user, or a set of them, who can change something. The zero value means that there is none.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"syncagent/internal/shell"
+	"syncagent/internal/text/shell"
 )
 
 // The hints to repair the permissions of a key file. That is usually chmod, but a Kubernetes volume is read-only and belongs to root,

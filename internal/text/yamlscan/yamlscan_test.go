@@ -8,7 +8,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 	"go.yaml.in/yaml/v3"
 
-	"syncagent/internal/usertext"
+	"syncagent/internal/text/usertext"
 )
 
 // valueOf returns the first scalar after the key run.

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"os"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 // ErrNotAName is the error of CheckFileName. It does not contain the name.

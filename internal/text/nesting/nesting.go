@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"syncagent/internal/lazyregexp"
+	"syncagent/internal/text/lazyregexp"
 )
 
 const (

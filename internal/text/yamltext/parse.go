@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"syncagent/internal/lazyregexp"
-	"syncagent/internal/oddspace"
+	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/oddspace"
 )
 
 // Parse returns the top node of a text, which is Null if the text has no content. Errors are an *Error, or come from o.Check.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"syncagent/internal/atomicfile"
+	"syncagent/internal/sys/atomicfile"
 )
 
 func TestMeterCountsBlocksBehindALink(t *testing.T) {
