@@ -1,21 +1,12 @@
 package fleet
 
-import (
-	"strings"
+import apiv1 "syncagent/agent/api/v1"
 
-	apiv1 "syncagent/agent/api/v1"
-)
+// revision is HostReport.Revision. Release 0.10.0 sends 1.
+const revision = 2
 
-// revision is HostReport.Revision.
-const revision = 1
-
-// isTooOld reports whether a host runs a release before 0.9.0. Its version alone cannot tell, because an embedded agent sends that of
-// its program. So the report decides, and the version only between 0.8.0 and 0.9.0, whose reports are alike.
+// isTooOld reports whether a host runs a release before 0.10.0. Its version cannot tell, because an embedded agent sends the version of
+// its program.
 func isTooOld(h *apiv1.Host) bool {
-	r := h.GetReport()
-	if r == nil || r.GetRevision() > 0 {
-		return false
-	}
-	release, _, _ := strings.Cut(h.GetVersion(), "+")
-	return !r.GetRestartLocks() || release == "0.8.0"
+	return h.GetReport() != nil && h.GetReport().GetRevision() == 0
 }

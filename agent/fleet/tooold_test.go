@@ -7,20 +7,19 @@ import (
 )
 
 func TestOnlyHostsBeforeTheLastReleaseAreTooOld(t *testing.T) {
-	current, last := &apiv1.HostReport{RestartLocks: true, Revision: revision}, &apiv1.HostReport{RestartLocks: true}
+	current, last := &apiv1.HostReport{Revision: revision}, &apiv1.HostReport{Revision: 1}
 	for _, c := range []struct {
 		name, version string
 		report        *apiv1.HostReport
 		want          bool
 	}{
-		{"the last release", "0.9.0+e0c0accf1234", last, false},
-		{"the one before", "0.8.0+fa6501b01234", last, true},
-		{"the same, built without git", "0.8.0", last, true},
-		{"one without restart locks", "0.7.0+2c06cbec51d7", &apiv1.HostReport{}, true},
+		{"the last release", "0.10.0+a4665eff1234", last, false},
+		{"the one before", "0.9.0+e0c0accf1234", &apiv1.HostReport{}, true},
 		{"a build that is named by its commit", "a336e89", &apiv1.HostReport{}, true},
-		{"embedded", "0.8.0", current, false},
+		{"embedded", "0.9.0", current, false},
 		{"embedded, without a version", "", current, false},
 		{"the last release, embedded", "0.3.1", last, false},
+		{"the one before, embedded", "1.2.0", &apiv1.HostReport{}, true},
 		{"no answer", "0.3.1", nil, false},
 	} {
 		if got := isTooOld(&apiv1.Host{Version: c.version, Report: c.report}); got != c.want {
