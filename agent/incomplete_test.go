@@ -231,11 +231,10 @@ func TestG7_AnswersDoNotRevealHiddenPaths(t *testing.T) {
 		}
 		_, err = c.Put(t.Context(), path, nil, client.IfAbsent())
 		said = append(said, api.CodeOf(err))
-		w, err := c.KV.Put(t.Context(), connect.NewRequest(&apiv1.PutRequest{Path: path}))
-		if err != nil {
+		if _, err := c.KV.Put(t.Context(), connect.NewRequest(&apiv1.PutRequest{Path: path})); err != nil {
 			t.Fatal(err)
 		}
-		return fmt.Sprint(said, len(w.Msg.GetModeUnknown()))
+		return fmt.Sprint(said)
 	}
 	before := [2]string{answers(u.wide.testAgent, "/app/new1"), answers(u.narrow, "/app/new2")}
 	u.wide.mustPut("/app/old1", "1")

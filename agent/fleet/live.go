@@ -69,7 +69,7 @@ func (q *Querier) filesOf(ctx context.Context, h *hostProgress, deleted bool) (f
 func filesIn(uses *apiv1.FileUses, asked []progress.PathVersion) (files []liveFile, known bool) {
 	oldest := map[uint32]liveFile{} // by the place in asked
 	for _, use := range uses.GetList() {
-		if len(use.GetLive()) != len(use.GetPaths()) { // hosts of 0.9.0 send none
+		if len(use.GetLive()) != len(use.GetPaths()) { // the answer is malformed
 			return nil, false
 		}
 		for i, text := range use.GetLive() {

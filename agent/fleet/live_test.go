@@ -29,7 +29,7 @@ func TestLiveVersionOfAHost(t *testing.T) {
 		"one of two mirrors is behind": {uses: []*apiv1.FileUse{mirror(text(4)), mirror(text(2)), mirror(text(5))}, want: 2},
 		"a rollout is ahead":           {uses: []*apiv1.FileUse{mirror(text(9), text(7))}, want: 9},
 		"a file was edited":            {uses: []*apiv1.FileUse{mirror(text(5), "?")}, want: unknown},
-		"a host of 0.9.0":              {uses: []*apiv1.FileUse{{Paths: []uint32{0}}}, want: unknown},
+		"a malformed answer":           {uses: []*apiv1.FileUse{{Paths: []uint32{0}}}, want: unknown},
 	} {
 		files, known := filesIn(&apiv1.FileUses{List: c.uses}, asked)
 		got := liveUpTo(files, v(c.removal))

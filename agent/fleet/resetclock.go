@@ -41,7 +41,7 @@ func (q *Querier) ResetClock(ctx context.Context, _ *connect.Request[apiv1.Reset
 	}
 	if keepers := q.awaitDropped(ctx, recanted.Sample); len(keepers) > 0 {
 		return nil, api.Errorf(api.CodeReplicas, "the writes from the future are withdrawn, but still kept by %s: %s", joined(keepers), strings.Join(recanted.Paths, ", ")).
-			WithHint("hosts of 0.9.0 cannot drop them: upgrade these before %s, or else write the paths again after %s",
+			WithHint("they drop them at their next sync: see that it comes before %s, or else write the paths again after %s",
 				recanted.From.UTC().Format(time.RFC3339), recanted.Until.Add(10*time.Minute).UTC().Format(time.RFC3339))
 	}
 	return connect.NewResponse(&apiv1.ResetClockResponse{BackS: reset.Back.Seconds(), Withdrawn: recanted.Paths}), nil

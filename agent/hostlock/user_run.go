@@ -1,9 +1,7 @@
 package hostlock
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"log/slog"
 	"time"
 
@@ -117,22 +115,17 @@ func (u *User) need(look func() restartlock.Use) (need apiv1.LockRequest_Need, f
 func (u *User) noteAnswer(need apiv1.LockRequest_Need, answer *apiv1.LockAnswer, err error) (granted bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	switch {
-	case err != nil:
+	if err != nil {
 		u.why = restartlock.Hindered(u.prefix, "its agent cannot be asked", kv.ErrorOf(err).Message)
-	case answer == nil:
-		u.why = restartlock.Hindered(u.prefix, "its agent does not know the setting", "upgrade and restart it")
-	default:
-		u.why = answer.GetWhy()
-		if need == apiv1.LockRequest_NEED_SKIP {
-			u.skip = skipTransitions.after(u.skip, agentHeard)
-		}
-		if answer.GetGranted() != u.granted {
-			u.granted = answer.GetGranted()
-			u.grant = rand.Text() // for an agent of an earlier release, which names no grants
-			u.notify()
-		}
-		u.grant = cmp.Or(answer.GetGrant(), u.grant)
+		return u.granted
+	}
+	u.why, u.grant = answer.GetWhy(), answer.GetGrant()
+	if need == apiv1.LockRequest_NEED_SKIP {
+		u.skip = skipTransitions.after(u.skip, agentHeard)
+	}
+	if answer.GetGranted() != u.granted {
+		u.granted = answer.GetGranted()
+		u.notify()
 	}
 	return u.granted
 }

@@ -134,7 +134,7 @@ func (s *Set) hostThatLacks(ctx context.Context, marked []string, rest []mirror.
 	for i, answer := range answers {
 		for _, use := range answer.GetList() {
 			hasMarked := slices.ContainsFunc(use.GetPaths(), func(at uint32) bool { return int(at) < len(marked) })
-			if !hasMarked || len(use.GetLive()) != len(use.GetPaths()) { // 0.9.0 does not name its versions
+			if !hasMarked || len(use.GetLive()) != len(use.GetPaths()) { // a malformed answer shows nothing
 				continue
 			}
 			for n, at := range use.GetPaths() {

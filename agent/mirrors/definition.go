@@ -50,13 +50,11 @@ func (d *definer) setNames(names func() []string) {
 	d.names = names
 }
 
-// learn takes the names from an answer of the agent. An agent of 0.9.0 sends none, and would refuse a report with a definition.
+// learn takes the names from an answer of the agent. Not every answer has them.
 func (d *definer) learn(names []string) {
-	if len(names) == 0 {
-		d.setNames(nil)
-		return
+	if len(names) > 0 {
+		d.setNames(func() []string { return names })
 	}
-	d.setNames(func() []string { return names })
 }
 
 // definition returns that of a mirror with a template, which may be nil.

@@ -3,12 +3,9 @@ package mirrors
 import (
 	"context"
 
-	"google.golang.org/protobuf/proto"
-
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/hostlock"
-	"syncagent/agent/kv"
 	"syncagent/sync/mirror"
 )
 
@@ -47,10 +44,5 @@ func (one *Mirror) askLock(ctx context.Context, r *apiv1.LockRequest) (*apiv1.Lo
 		return nil, api.Errorf(api.CodePrecondition, "the mirror has no agent on this host")
 	}
 	answer, err := one.prepare(ctx, &apiv1.ReportMirrorRequest{Prepare: &apiv1.MirrorPreparation{Lock: r}})
-	if e := kv.ErrorOf(err); e != nil && e.Code == api.CodeBadRequest && r.GetPurpose() != nil { // 0.9.0 lends its lock to all users at once
-		r = proto.CloneOf(r)
-		r.Purpose = nil
-		return one.askLock(ctx, r)
-	}
 	return answer.GetLock(), namingRight(err)
 }

@@ -183,7 +183,7 @@ func TestServiceSignsOffOnlyIfItIsToldTo(t *testing.T) {
 	}
 }
 
-// A service of 0.9.0 sends such a report after any error. It would drop its waves or stand still after a refusal.
+// A service that old would drop its waves after a refusal.
 func TestG14_ReportWithoutARevisionIsToldToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"), quiet())

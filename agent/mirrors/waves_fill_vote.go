@@ -18,8 +18,7 @@ type witness struct {
 	unused   map[string]bool           // paths that other hosts hold back, and whose present value no command has seen on this one
 	fails    bool                      // a command fails with the files that it has
 	partial  bool                      // its mirrors cover only some of the new directory
-	sameRole bool                      // it has the definition of the new directory, or does not say
-	saysUses bool                      // it can be asked which paths it has run; 0.8.0 and earlier cannot
+	sameRole bool                      // it has the definition of the new directory
 }
 
 func (w witness) works() bool { return !w.fails }

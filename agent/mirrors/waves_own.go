@@ -109,7 +109,7 @@ func oneOfEachWrite(change []mirror.Planned) (writes []mirror.Planned) {
 	return writes
 }
 
-// askWrites asks a host about its own parts of some writes. Has is false if it has no mirror with one of the prefixes, or is of 0.9.0.
+// askWrites asks a host about its own parts of some writes. Has is false if it has no mirror with one of the prefixes.
 func (g *waveGate) askWrites(ctx context.Context, host record.PublicKey, prefixes []string, writes []mirror.Planned) (a wave.Answer, has bool, err error) {
 	ctx, cancel := g.forQuestion(ctx, host)
 	defer cancel()

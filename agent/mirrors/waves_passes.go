@@ -54,7 +54,7 @@ func digestOfQuestion(q *apiv1.WaveQuestion, holdMs int64) [sha256.Size]byte {
 		text(string(v.GetContent()))
 		flag(v.GetCommand())
 	}
-	if d := progress.Definition(q.GetDefinition()); d.Known() { // hosts of 0.9.0 ask and sign without one
+	if d := progress.Definition(q.GetDefinition()); d.Known() {
 		number(int64(d.Masked()))
 	}
 	return sha256.Sum256(b)

@@ -46,20 +46,6 @@ func TestG7_FollowerSharesOnlyTheOutputOfItsServiceWithItsReaders(t *testing.T) 
 	}
 }
 
-func TestReportFitsAnAgentOfTheLastRelease(t *testing.T) {
-	for revision, sent := range map[uint32]bool{0: false, 8: false, reportRevision: true} {
-		r := (&state{sharedOutput: "text", sharedScope: "/app", trialRuns: 1}).message()
-		r.Answers = []*apiv1.MirrorAnswer{{InOldText: "-"}}
-		fitRevision(r, revision)
-		if got := r.GetState().GetSharedOutput() + r.GetState().GetSharedScope() + r.GetAnswers()[0].GetInOldText(); (got != "") != sent {
-			t.Errorf("revision %d gets %q", revision, got)
-		}
-		if (r.GetState().GetTrialRuns() != 0) != sent {
-			t.Errorf("revision %d gets %v", revision, r.GetState())
-		}
-	}
-}
-
 func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
 	const brief = "web2 stopped it: the check refused it"
 	stopped := decision{Held: true, Why: brief + " (step 1 of 2, /app/a): secret", brief: brief}

@@ -134,7 +134,7 @@ func unifyRoles(hosts []hostUses) {
 	}
 }
 
-// mayBeEqual reports whether two roles are the same as far as their hosts say. One of 0.9.0 does not say its definition.
+// mayBeEqual reports whether two roles are the same as far as their hosts say. A service that has just started has no definition yet.
 func mayBeEqual(a, b progress.Role) bool {
 	return a.Tests == b.Tests && a.Template == b.Template && !a.Definition.Differs(b.Definition)
 }

@@ -34,7 +34,6 @@ func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version,
 	if err != nil {
 		return record.Version{}, editError(err)
 	}
-	s.warn("this host cannot know the earlier mode, so more users may be able to read the files", w.GetModeUnknown())
 	s.warn("no host may read what the mirror has published", w.GetNoReader())
 	v, _, err := record.ParseVersion(w.GetVersion()) // the version of a write is also that of its first edit
 	return v, err

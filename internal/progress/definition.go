@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Definition tells mirrors apart by their commands, their template and their waves. Zero means unknown, as for a host of 0.9.0.
+// Definition tells mirrors apart by their commands, their template and their waves. Zero means unknown, as for a service that has not reached its agent yet.
 //
 // It has two checksums: of these texts as they are, and with the host's own name masked. Either may match, because a name can occur by
 // chance: the host nginx has the same definition as web1 if both run `nginx -s reload`.

@@ -1013,7 +1013,7 @@ type Entry struct {
 	Renewed *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	// True only in history, beside dropped: an admin has erased the version.
 	Erased bool `protobuf:"varint,30,opt,name=erased,proto3" json:"erased,omitempty"`
-	// The value is a registration, which its author keeps about itself. An agent of 0.9.0 never sets it.
+	// The value is a registration, which its author keeps about itself.
 	Registration  bool `protobuf:"varint,31,opt,name=registration,proto3" json:"registration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1534,8 +1534,6 @@ type WriteResponse struct {
 	Hlc     string `protobuf:"bytes,2,opt,name=hlc,proto3" json:"hlc,omitempty"`
 	// Number of paths written.
 	Paths int64 `protobuf:"varint,3,opt,name=paths,proto3" json:"paths,omitempty"`
-	// Only from agents up to 0.9.0: the puts that have lost the mode of their path. Later agents refuse them.
-	ModeUnknown []string `protobuf:"bytes,4,rep,name=mode_unknown,json=modeUnknown,proto3" json:"mode_unknown,omitempty"`
 	// The puts whose path no host may read. Their values stay on this host alone.
 	NoReader []string `protobuf:"bytes,5,rep,name=no_reader,json=noReader,proto3" json:"no_reader,omitempty"`
 	// This agent is new and has not finished its first sync. The write replaces values that it has not seen, and the present
@@ -1594,13 +1592,6 @@ func (x *WriteResponse) GetPaths() int64 {
 		return x.Paths
 	}
 	return 0
-}
-
-func (x *WriteResponse) GetModeUnknown() []string {
-	if x != nil {
-		return x.ModeUnknown
-	}
-	return nil
 }
 
 func (x *WriteResponse) GetNoReader() []string {
@@ -2520,7 +2511,7 @@ type FileUse struct {
 	// A digest of the commands, template and waves of the mirror (progress.Definition), or 0 if that is unknown. Callers of the API get it
 	// hashed with a secret key of the agent, so they must not compare digests from different responses.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
-	// For each of the paths, the version that is in the file: "-" if there is none, and "?" if that is not known. Hosts of 0.9.0 send none.
+	// For each of the paths, the version that is in the file: "-" if there is none, and "?" if that is not known.
 	Live          []string `protobuf:"bytes,6,rep,name=live,proto3" json:"live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4982,23 +4973,23 @@ type Mirror struct {
 	Rollouts bool `protobuf:"varint,12,opt,name=rollouts,proto3" json:"rollouts,omitempty"`
 	// How long a good change takes until it is on all hosts, as it goes to some of them first. 0: it goes to all at once.
 	WavesMs int64 `protobuf:"varint,13,opt,name=waves_ms,json=wavesMs,proto3" json:"waves_ms,omitempty"`
-	// Why its check could not see the files that it last judged. Empty: it could. In a ReportMirrorRequest: revision 1.
+	// Why its check could not see the files that it last judged. Empty: it could.
 	Unchecked string `protobuf:"bytes,14,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
-	// Which of several causes the state has, such as "removals" for held. It may be empty. In a ReportMirrorRequest: revision 2.
+	// Which of several causes the state has, such as "removals" for held. It may be empty.
 	Cause string `protobuf:"bytes,20,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The name of a service. In a StatusResponse, name and the subjects of its alarms are its directory.
 	Service string `protobuf:"bytes,21,opt,name=service,proto3" json:"service,omitempty"`
-	// Why a change waits for other hosts, none of which has stopped it. Empty: none waits. In a ReportMirrorRequest: revision 4.
+	// Why a change waits for other hosts, none of which has stopped it. Empty: none waits.
 	Waits string `protobuf:"bytes,22,opt,name=waits,proto3" json:"waits,omitempty"`
-	// What its commands have made of the files that it has. In a ReportMirrorRequest: revision 4.
+	// What its commands have made of the files that it has.
 	Verdict *Verdict `protobuf:"bytes,23,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// Of a template: last_error for those who may read its prefix, but perhaps not the template. In a ReportMirrorRequest: revision 4.
+	// Of a template: last_error for those who may read its prefix, but perhaps not the template.
 	PublicError string `protobuf:"bytes,24,opt,name=public_error,json=publicError,proto3" json:"public_error,omitempty"`
-	// How long its probe may take for a good change. 0: it has none. In a ReportMirrorRequest: revision 4.
+	// How long its probe may take for a good change. 0: it has none.
 	ProbeMs int64 `protobuf:"varint,30,opt,name=probe_ms,json=probeMs,proto3" json:"probe_ms,omitempty"`
-	// Its probe fails after a step that nothing could refuse. One of the notes says more. In a ReportMirrorRequest: revision 6.
+	// Its probe fails after a step that nothing could refuse. One of the notes says more.
 	ProbeFails bool `protobuf:"varint,40,opt,name=probe_fails,json=probeFails,proto3" json:"probe_fails,omitempty"`
-	// The prefix of its restart lock; empty: it has none. In a ReportMirrorRequest: revision 7, as lock_wait.
+	// The prefix of its restart lock; empty: it has none.
 	RestartLock string `protobuf:"bytes,120,opt,name=restart_lock,json=restartLock,proto3" json:"restart_lock,omitempty"`
 	// Which host keeps it from a restart lock, since when, and what ends that. Empty: it waits for none.
 	LockWait      string `protobuf:"bytes,121,opt,name=lock_wait,json=lockWait,proto3" json:"lock_wait,omitempty"`
@@ -6490,10 +6481,6 @@ type ResetClockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By how much agent time was set back; 0: it was not ahead.
 	BackS float64 `protobuf:"fixed64,1,opt,name=back_s,json=backS,proto3" json:"back_s,omitempty"`
-	// Only from 0.9.0, which withdraws nothing: paths, up to 100, that it wrote ahead of time. The last of these writes is due at until,
-	// and then wins over what was written to its path since.
-	Hidden []string               `protobuf:"bytes,2,rep,name=hidden,proto3" json:"hidden,omitempty"`
-	Until  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
 	// Paths, up to 100, whose writes lay in the future and are withdrawn.
 	Withdrawn     []string `protobuf:"bytes,4,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6535,20 +6522,6 @@ func (x *ResetClockResponse) GetBackS() float64 {
 		return x.BackS
 	}
 	return 0
-}
-
-func (x *ResetClockResponse) GetHidden() []string {
-	if x != nil {
-		return x.Hidden
-	}
-	return nil
-}
-
-func (x *ResetClockResponse) GetUntil() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Until
-	}
-	return nil
 }
 
 func (x *ResetClockResponse) GetWithdrawn() []string {
@@ -6810,8 +6783,7 @@ type ShowResponse struct {
 	Guests string `protobuf:"bytes,4,opt,name=guests,proto3" json:"guests,omitempty"`
 	// More such lines: retirements and kept versions of forks, revocations that only other texts have, invited hosts that are gone.
 	Implied string `protobuf:"bytes,5,opt,name=implied,proto3" json:"implied,omitempty"`
-	// Names this run of the agent in the history of the next text. Empty: the agent is of a release whose Apply is no compare-and-set,
-	// and whose Preview refuses the fields of revision 1.
+	// Names this run of the agent in the history of the next text.
 	Branch string `protobuf:"bytes,6,opt,name=branch,proto3" json:"branch,omitempty"`
 	// Other signed texts that the next one must take into account: the last of each fork, and those with a revocation that the text
 	// in force lacks.
@@ -7514,11 +7486,11 @@ type PreviewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A policy text, signed or not; its network does not count.
 	Text []byte `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
-	// Revision 1: list the rights that would come and go.
+	// List the rights that would come and go.
 	Rights bool `protobuf:"varint,2,opt,name=rights,proto3" json:"rights,omitempty"`
-	// Revision 1: ask the remaining readers whether they have the values of hosts that would leave. That can take some seconds.
+	// Ask the remaining readers whether they have the values of hosts that would leave. That can take some seconds.
 	AskReaders bool `protobuf:"varint,3,opt,name=ask_readers,json=askReaders,proto3" json:"ask_readers,omitempty"`
-	// Revision 1: peer IDs of the admins after a handover that comes with the text. Texts of other keys would no longer count.
+	// Peer IDs of the admins after a handover that comes with the text. Texts of other keys would no longer count.
 	Admins []string `protobuf:"bytes,4,rep,name=admins,proto3" json:"admins,omitempty"`
 	// List the versions that would become void.
 	Voided bool `protobuf:"varint,5,opt,name=voided,proto3" json:"voided,omitempty"`
@@ -9794,11 +9766,11 @@ type HostReport struct {
 	Erasure *ErasureAnswer `protobuf:"bytes,90,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	// As in StatusResponse. Hosts with the same digest may count different numbers of blocks. Empty: its release does not say.
 	BlockDigest string `protobuf:"bytes,100,opt,name=block_digest,json=blockDigest,proto3" json:"block_digest,omitempty"`
-	// Its release knows the setting restart_lock.
+	// Always true.
 	RestartLocks bool `protobuf:"varint,120,opt,name=restart_locks,json=restartLocks,proto3" json:"restart_locks,omitempty"`
 	// The first 50 mirrors that wait for a restart lock.
 	LockWaits []*LockWait `protobuf:"bytes,121,rep,name=lock_waits,json=lockWaits,proto3" json:"lock_waits,omitempty"`
-	// Of the agent's code, which the version of a program that embeds it does not show. 0: 0.9.0 or earlier.
+	// Of the agent's code, which the version of a program that embeds it does not show. 0: too old. 1: 0.10.0.
 	Revision uint32 `protobuf:"varint,122,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The answer to WaveQuestion.modes_of, one for each path, in place of all other fields. Empty: the host's release does not say.
 	Modes         []*PathMode `protobuf:"bytes,130,rep,name=modes,proto3" json:"modes,omitempty"`
@@ -11686,8 +11658,6 @@ type WaveAnswer struct {
 	Queued  bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
 	// To a question with prefixes, with the kind APART: a host that has said that it stopped a change there.
 	Obstacle *WaveObstacle `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
-	// Only from 0.8.0 and earlier, and never read: what the refusing command printed. MirrorActivity has it for callers.
-	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
 	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
 	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
 	// Of a refusal, as progress.FailureKind.
@@ -11705,7 +11675,7 @@ type WaveAnswer struct {
 	Uses *FileUses `protobuf:"bytes,85,opt,name=uses,proto3" json:"uses,omitempty"`
 	// To a question with a change or with own: the definition of the mirror that answers; 0: it does not say.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
-	// To a question with own: the host has such a mirror. Hosts of 0.9.0 never set it.
+	// To a question with own: the host has such a mirror.
 	Own           bool `protobuf:"varint,147,opt,name=own,proto3" json:"own,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11795,13 +11765,6 @@ func (x *WaveAnswer) GetObstacle() *WaveObstacle {
 		return x.Obstacle
 	}
 	return nil
-}
-
-func (x *WaveAnswer) GetOutput() string {
-	if x != nil {
-		return x.Output
-	}
-	return ""
 }
 
 func (x *WaveAnswer) GetBehind() []*WaitingValue {
@@ -11998,29 +11961,28 @@ type ReportMirrorRequest struct {
 	HoldMs int64 `protobuf:"varint,11,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	// The change that waits.
 	Waiting []*WaitingValue `protobuf:"bytes,12,rep,name=waiting,proto3" json:"waiting,omitempty"`
-	// Revision 1: what the mirror tests a change with, as in WaveQuestion.
+	// What the mirror tests a change with, as in WaveQuestion.
 	Tests uint32 `protobuf:"varint,13,opt,name=tests,proto3" json:"tests,omitempty"`
-	// Revision 1: other hosts may learn what a command printed that refused a change.
+	// Other hosts may learn what a command printed that refused a change.
 	ShareOutput bool `protobuf:"varint,14,opt,name=share_output,json=shareOutput,proto3" json:"share_output,omitempty"`
-	// Revision 1: the values of a change that a command of the mirror has refused.
+	// The values of a change that a command of the mirror has refused.
 	Refused []*WaitingValue `protobuf:"bytes,15,rep,name=refused,proto3" json:"refused,omitempty"`
-	// This is no report, but a question before the mirror reads the store. Only waves and tests count beside it. Agents before revision 1
-	// refuse it.
+	// This is no report, but a question before the mirror reads the store. Only waves and tests count beside it.
 	Prepare *MirrorPreparation `protobuf:"bytes,16,opt,name=prepare,proto3" json:"prepare,omitempty"`
-	// Revision 1, with waves: the values whose last good version, in had, is not the one in the store. It counts if behind_known is set.
+	// With waves: the values whose last good version, in had, is not the one in the store. It counts if behind_known is set.
 	Behind      []*WaitingValue `protobuf:"bytes,17,rep,name=behind,proto3" json:"behind,omitempty"`
 	BehindKnown bool            `protobuf:"varint,18,opt,name=behind_known,json=behindKnown,proto3" json:"behind_known,omitempty"`
-	// Revision 1: what the refusal of the last change rests on, as progress.FailureKind.
+	// What the refusal of the last change rests on, as progress.FailureKind.
 	Grounds uint32 `protobuf:"varint,23,opt,name=grounds,proto3" json:"grounds,omitempty"`
-	// Revision 3: how the try of that change has ended, as progress.Result.
+	// How the try of that change has ended, as progress.Result.
 	TryResult uint32 `protobuf:"varint,24,opt,name=try_result,json=tryResult,proto3" json:"try_result,omitempty"`
-	// The revision of this request, from 4 on.
+	// 0 only in the report for a service that has ended.
 	Revision uint32 `protobuf:"varint,25,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Revision 4: all else that the agent needs to know.
+	// All else that the agent needs to know.
 	State *MirrorState `protobuf:"bytes,26,opt,name=state,proto3" json:"state,omitempty"`
 	// This is no report, but a list from syncagent-services. Nothing counts beside it.
 	HeldFiles *HeldFiles `protobuf:"bytes,50,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
-	// Likewise. Agents up to 0.9.0 refuse it.
+	// Likewise.
 	TrialStops    *TrialStops `protobuf:"bytes,51,opt,name=trial_stops,json=trialStops,proto3" json:"trial_stops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12350,15 +12312,15 @@ type MirrorState struct {
 	CommandsMs int64 `protobuf:"varint,30,opt,name=commands_ms,json=commandsMs,proto3" json:"commands_ms,omitempty"`
 	// When it last changed a file, in Unix milliseconds; 0: not since it started.
 	ChangedMs int64 `protobuf:"varint,31,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
-	// Revision 7: the change that waits needs a restart lock, which the mirror does not have.
+	// The change that waits needs a restart lock, which the mirror does not have.
 	LacksLock bool `protobuf:"varint,120,opt,name=lacks_lock,json=lacksLock,proto3" json:"lacks_lock,omitempty"`
-	// Revision 7: it has no waves of its own, and reports "all" only because of its restart lock.
+	// It has no waves of its own, and reports "all" only because of its restart lock.
 	LockOnly bool `protobuf:"varint,121,opt,name=lock_only,json=lockOnly,proto3" json:"lock_only,omitempty"`
-	// Revision 9: the part of its last output that other hosts may see although it has no share_output, and the prefix that they need to
+	// The part of its last output that other hosts may see although it has no share_output, and the prefix that they need to
 	// read for that. Only the follower of the services file has one.
 	SharedOutput string `protobuf:"bytes,130,opt,name=shared_output,json=sharedOutput,proto3" json:"shared_output,omitempty"`
 	SharedScope  string `protobuf:"bytes,131,opt,name=shared_scope,json=sharedScope,proto3" json:"shared_scope,omitempty"`
-	// Revision 9: how often it has run an on_change whose failure it would roll back. That command is not among its triggers.
+	// How often it has run an on_change whose failure it would roll back. That command is not among its triggers.
 	TrialRuns int64 `protobuf:"varint,132,opt,name=trial_runs,json=trialRuns,proto3" json:"trial_runs,omitempty"`
 	// Only after the agent has sent host_names: the definition of the mirror, as progress.Definition.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
@@ -12725,7 +12687,7 @@ type LockRequest struct {
 	Need    LockRequest_Need `protobuf:"varint,5,opt,name=need,proto3,enum=syncagent.v1.LockRequest_Need" json:"need,omitempty"`
 	// Its last command or probe has failed.
 	Fails bool `protobuf:"varint,6,opt,name=fails,proto3" json:"fails,omitempty"`
-	// What it needs the lock for. Absent: it does not say, and shares the lock with all users of its host. Agents up to 0.9.0 refuse it.
+	// What it needs the lock for. Absent: it does not say, and shares the lock with all users of its host.
 	Purpose       *LockPurpose `protobuf:"bytes,7,opt,name=purpose,proto3" json:"purpose,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13423,8 +13385,8 @@ type ReportMirrorResponse struct {
 	Command   *MirrorCommand         `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
 	// Absent if nothing waits, and from agents that do not know waves.
 	Turn *MirrorTurn `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
-	// Of the requests that this agent understands. An agent refuses fields that it does not know, so a mirror sends those of a revision
-	// only after it has seen that number.
+	// Of the reports that this agent understands. An agent refuses fields that it does not know, so a mirror sends those of a revision
+	// above 9 only after it has seen that number.
 	Revision uint32 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// To prepare: a second has passed, and the agent is still catching up. Ask again.
 	CatchingUp bool `protobuf:"varint,5,opt,name=catching_up,json=catchingUp,proto3" json:"catching_up,omitempty"`
@@ -13441,7 +13403,7 @@ type ReportMirrorResponse struct {
 	Lifted []*WaitingValue `protobuf:"bytes,41,rep,name=lifted,proto3" json:"lifted,omitempty"`
 	// To prepare with lock.
 	Lock *LockAnswer `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
-	// The names of this host. A service masks them when it computes the definition of its mirror. Agents of 0.9.0 send none.
+	// The names of this host. A service masks them when it computes the definition of its mirror.
 	HostNames []string `protobuf:"bytes,146,rep,name=host_names,json=hostNames,proto3" json:"host_names,omitempty"`
 	// Another mirror of this host has a repair, so this one is to try its refused change again. It is sent once for each repair.
 	RetryRefused  bool `protobuf:"varint,147,opt,name=retry_refused,json=retryRefused,proto3" json:"retry_refused,omitempty"`
@@ -13588,7 +13550,7 @@ type MirrorCommand struct {
 	StartAnew *ResetMirrorRequest `protobuf:"bytes,4,opt,name=start_anew,json=startAnew,proto3" json:"start_anew,omitempty"`
 	// List all that a confirmation could grant.
 	ListHolds bool `protobuf:"varint,5,opt,name=list_holds,json=listHolds,proto3" json:"list_holds,omitempty"`
-	// Say what it has of some paths. Mirrors of 0.6.0 or earlier send an empty result.
+	// Say what it has of some paths.
 	Copies *MirrorCopiesQuestion `protobuf:"bytes,50,opt,name=copies,proto3" json:"copies,omitempty"`
 	// With confirm: the next run does not wait for the restart lock.
 	SkipLock      bool `protobuf:"varint,120,opt,name=skip_lock,json=skipLock,proto3" json:"skip_lock,omitempty"`
@@ -14084,16 +14046,16 @@ type MirrorAnswer struct {
 	FaultVersion string `protobuf:"bytes,9,opt,name=fault_version,json=faultVersion,proto3" json:"fault_version,omitempty"`
 	// Why the trigger for this version failed.
 	TriggerFault string `protobuf:"bytes,10,opt,name=trigger_fault,json=triggerFault,proto3" json:"trigger_fault,omitempty"`
-	// Revision 4: the verdict on the file as it is, and that on fault_version.
+	// The verdict on the file as it is, and that on fault_version.
 	Verdict *Verdict `protobuf:"bytes,11,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	Next    *Verdict `protobuf:"bytes,12,opt,name=next,proto3" json:"next,omitempty"`
-	// Revision 4: what kind of fault it is, as progress.FaultKind.
+	// What kind of fault it is, as progress.FaultKind.
 	FaultKind uint32 `protobuf:"varint,13,opt,name=fault_kind,json=faultKind,proto3" json:"fault_kind,omitempty"`
-	// Revision 5: there is a file although file_version is empty, and the mirror leaves it there.
+	// There is a file although file_version is empty, and the mirror leaves it there.
 	Unmanaged bool `protobuf:"varint,14,opt,name=unmanaged,proto3" json:"unmanaged,omitempty"`
-	// Revision 8: the value is not known to have changed the text of the template.
+	// The value is not known to have changed the text of the template.
 	SameText bool `protobuf:"varint,15,opt,name=same_text,json=sameText,proto3" json:"same_text,omitempty"`
-	// Revision 9: the version in the file of a template that lacks the latest text, as in FileUse.live. Empty: not known.
+	// The version in the file of a template that lacks the latest text, as in FileUse.live. Empty: not known.
 	InOldText string `protobuf:"bytes,16,opt,name=in_old_text,json=inOldText,proto3" json:"in_old_text,omitempty"`
 	// The value is not live, and is tried without the stopped change.
 	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
@@ -14975,15 +14937,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06delete\x18\x02 \x01(\v2\x1b.syncagent.v1.DeleteRequestH\x00R\x06deleteB\x04\n" +
 	"\x02op\"2\n" +
 	"\fBatchRequest\x12\"\n" +
-	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\xb0\x01\n" +
+	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\x93\x01\n" +
 	"\rWriteResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x10\n" +
 	"\x03hlc\x18\x02 \x01(\tR\x03hlc\x12\x14\n" +
-	"\x05paths\x18\x03 \x01(\x03R\x05paths\x12!\n" +
-	"\fmode_unknown\x18\x04 \x03(\tR\vmodeUnknown\x12\x1b\n" +
+	"\x05paths\x18\x03 \x01(\x03R\x05paths\x12\x1b\n" +
 	"\tno_reader\x18\x05 \x03(\tR\bnoReader\x12\x1d\n" +
 	"\n" +
-	"not_synced\x18\x06 \x01(\bR\tnotSynced\"A\n" +
+	"not_synced\x18\x06 \x01(\bR\tnotSyncedJ\x04\b\x04\x10\x05\"A\n" +
 	"\vManyRequest\x122\n" +
 	"\x06writes\x18\x01 \x03(\v2\x1a.syncagent.v1.BatchRequestR\x06writes\"C\n" +
 	"\fManyResponse\x123\n" +
@@ -15446,12 +15407,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x0e\n" +
 	"\fScrubRequest\"\x0f\n" +
 	"\rScrubResponse\"\x13\n" +
-	"\x11ResetClockRequest\"\x93\x01\n" +
+	"\x11ResetClockRequest\"U\n" +
 	"\x12ResetClockResponse\x12\x15\n" +
-	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x16\n" +
-	"\x06hidden\x18\x02 \x03(\tR\x06hidden\x120\n" +
-	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1c\n" +
-	"\twithdrawn\x18\x04 \x03(\tR\twithdrawn\"\x0f\n" +
+	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x1c\n" +
+	"\twithdrawn\x18\x04 \x03(\tR\twithdrawnJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\x0f\n" +
 	"\rBackupRequest\"\x97\x03\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1f\n" +
@@ -15859,7 +15818,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\x8b\x06\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\xf9\x05\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -15869,8 +15828,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06for_ms\x18\x05 \x01(\x03R\x05forMs\x12\x14\n" +
 	"\x05hosts\x18\x06 \x01(\rR\x05hosts\x12\x16\n" +
 	"\x06queued\x18\a \x01(\bR\x06queued\x126\n" +
-	"\bobstacle\x18\b \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x12\x16\n" +
-	"\x06output\x18\t \x01(\tR\x06output\x122\n" +
+	"\bobstacle\x18\b \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x122\n" +
 	"\x06behind\x18\n" +
 	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12\x18\n" +
 	"\agrounds\x18\v \x01(\rR\agrounds\x12\x1b\n" +
@@ -15893,7 +15851,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tKIND_WELL\x10\x03\x12\x10\n" +
 	"\fKIND_REFUSED\x10\x04\x12\x0e\n" +
 	"\n" +
-	"KIND_APART\x10\x05\"\xd3\x01\n" +
+	"KIND_APART\x10\x05J\x04\b\t\x10\n" +
+	"\"\xd3\x01\n" +
 	"\fWaveObstacle\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\fR\x04host\x12\x1b\n" +
 	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
@@ -16515,234 +16474,233 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	12,  // 52: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	75,  // 53: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
 	195, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	194, // 55: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	91,  // 56: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	94,  // 57: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	92,  // 58: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	93,  // 59: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	99,  // 60: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	94,  // 61: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	194, // 62: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	108, // 63: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	107, // 64: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	103, // 65: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	104, // 66: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	105, // 67: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	106, // 68: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	106, // 69: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	102, // 70: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	107, // 71: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	16,  // 72: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	16,  // 73: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	110, // 74: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
-	109, // 75: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	195, // 76: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	194, // 77: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	121, // 78: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	16,  // 79: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	125, // 80: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 81: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 82: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	17,  // 83: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	41,  // 84: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	127, // 85: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	16,  // 86: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	195, // 87: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	132, // 88: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 89: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	133, // 90: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 91: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	194, // 92: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	61,  // 93: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	185, // 94: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	157, // 95: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	156, // 96: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	135, // 97: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	190, // 98: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	154, // 99: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	134, // 100: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	40,  // 101: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	194, // 102: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	173, // 103: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	155, // 104: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	153, // 105: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	137, // 106: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	173, // 107: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	139, // 108: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	140, // 109: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	158, // 110: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	141, // 111: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	144, // 112: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	16,  // 113: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	153, // 114: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	151, // 115: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	152, // 116: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	191, // 117: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	13,  // 118: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	158, // 119: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	173, // 120: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	141, // 121: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	138, // 122: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	34,  // 123: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	32,  // 124: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	63,  // 125: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	65,  // 126: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	182, // 127: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	180, // 128: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	173, // 129: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	173, // 130: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	165, // 131: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	173, // 132: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	162, // 133: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	161, // 134: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	160, // 135: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	192, // 136: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	193, // 137: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	164, // 138: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	64,  // 139: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	64,  // 140: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	173, // 141: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	173, // 142: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	163, // 143: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	172, // 144: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	169, // 145: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	166, // 146: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 147: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	167, // 148: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	173, // 149: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	171, // 150: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	171, // 151: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	171, // 152: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	173, // 153: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	181, // 154: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	176, // 155: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	174, // 156: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	173, // 157: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	172, // 158: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	170, // 159: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	174, // 160: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	173, // 161: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	168, // 162: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 163: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	177, // 164: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	173, // 165: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 166: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 167: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	122, // 168: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	179, // 169: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	178, // 170: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 171: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 172: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	185, // 173: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	194, // 174: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 175: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	194, // 176: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	194, // 177: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	196, // 178: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 179: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 180: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 181: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 182: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 183: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 184: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 185: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 186: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 187: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 188: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 189: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 190: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 191: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	126, // 192: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	128, // 193: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 194: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 195: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 196: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 197: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 198: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 199: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 200: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 201: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 202: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	123, // 203: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 204: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 205: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 206: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 207: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	159, // 208: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 209: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 210: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 211: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	130, // 212: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	183, // 213: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	111, // 214: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	113, // 215: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	115, // 216: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	117, // 217: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	118, // 218: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	79,  // 219: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 220: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 221: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 222: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 223: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	119, // 224: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	142, // 225: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	145, // 226: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	147, // 227: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	149, // 228: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 229: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 230: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 231: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 232: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 233: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 234: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 235: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 236: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 237: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 238: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 239: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 240: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 241: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	129, // 242: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 243: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 244: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 245: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 246: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 247: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 248: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 249: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 250: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 251: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	124, // 252: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 253: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 254: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 255: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 256: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	175, // 257: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 258: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 259: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 260: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	131, // 261: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	184, // 262: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	112, // 263: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	114, // 264: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	116, // 265: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	112, // 266: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	112, // 267: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	80,  // 268: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 269: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 270: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 271: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 272: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	120, // 273: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	143, // 274: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	146, // 275: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	148, // 276: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	150, // 277: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	229, // [229:278] is the sub-list for method output_type
-	180, // [180:229] is the sub-list for method input_type
-	179, // [179:180] is the sub-list for extension type_name
-	178, // [178:179] is the sub-list for extension extendee
-	0,   // [0:178] is the sub-list for field type_name
+	91,  // 55: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	94,  // 56: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	92,  // 57: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	93,  // 58: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	99,  // 59: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	94,  // 60: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	194, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	108, // 62: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	107, // 63: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	103, // 64: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	104, // 65: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	105, // 66: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	106, // 67: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	106, // 68: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	102, // 69: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	107, // 70: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	16,  // 71: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	16,  // 72: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	110, // 73: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	109, // 74: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	195, // 75: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	194, // 76: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	121, // 77: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	16,  // 78: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	125, // 79: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 80: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 81: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	17,  // 82: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	41,  // 83: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	127, // 84: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	16,  // 85: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	195, // 86: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	132, // 87: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 88: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	133, // 89: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 90: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	194, // 91: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	61,  // 92: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	185, // 93: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	157, // 94: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	156, // 95: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	135, // 96: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	190, // 97: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	154, // 98: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	134, // 99: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	40,  // 100: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	194, // 101: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	173, // 102: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	155, // 103: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	153, // 104: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	137, // 105: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	173, // 106: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	139, // 107: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	140, // 108: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	158, // 109: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	141, // 110: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	144, // 111: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	16,  // 112: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	153, // 113: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	151, // 114: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	152, // 115: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	191, // 116: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	13,  // 117: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	158, // 118: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	173, // 119: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	141, // 120: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	138, // 121: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	34,  // 122: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	32,  // 123: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	63,  // 124: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	65,  // 125: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	182, // 126: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	180, // 127: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	173, // 128: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	173, // 129: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	165, // 130: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	173, // 131: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	162, // 132: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	161, // 133: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	160, // 134: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	192, // 135: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	193, // 136: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	164, // 137: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	64,  // 138: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	64,  // 139: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	173, // 140: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	173, // 141: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	163, // 142: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	172, // 143: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	169, // 144: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	166, // 145: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 146: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	167, // 147: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	173, // 148: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	171, // 149: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	171, // 150: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	171, // 151: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	173, // 152: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	181, // 153: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	176, // 154: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	174, // 155: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	173, // 156: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	172, // 157: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	170, // 158: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	174, // 159: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	173, // 160: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	168, // 161: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	72,  // 162: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	177, // 163: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	173, // 164: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	75,  // 165: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	73,  // 166: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	122, // 167: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	179, // 168: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	178, // 169: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	64,  // 170: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	64,  // 171: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	185, // 172: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	194, // 173: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 174: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	194, // 175: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	194, // 176: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	196, // 177: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 178: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 179: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	43,  // 180: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	45,  // 181: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	48,  // 182: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 183: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 184: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	50,  // 185: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 186: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 187: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	37,  // 188: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	38,  // 189: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	41,  // 190: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	126, // 191: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	128, // 192: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	35,  // 193: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 194: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	53,  // 195: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	66,  // 196: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	68,  // 197: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	70,  // 198: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	77,  // 199: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	81,  // 200: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	74,  // 201: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	123, // 202: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	83,  // 203: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	85,  // 204: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	87,  // 205: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	72,  // 206: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	159, // 207: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 208: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	56,  // 209: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	58,  // 210: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	130, // 211: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	183, // 212: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	111, // 213: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	113, // 214: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	115, // 215: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	117, // 216: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	118, // 217: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	79,  // 218: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	89,  // 219: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	95,  // 220: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	97,  // 221: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	100, // 222: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	119, // 223: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	142, // 224: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	145, // 225: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	147, // 226: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	149, // 227: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 228: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	44,  // 229: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	47,  // 230: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	49,  // 231: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 232: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 233: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	51,  // 234: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 235: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 236: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 237: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	39,  // 238: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 239: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 240: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	129, // 241: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	36,  // 242: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 243: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	54,  // 244: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	67,  // 245: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	69,  // 246: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	71,  // 247: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	78,  // 248: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	82,  // 249: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	76,  // 250: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	124, // 251: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	84,  // 252: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	86,  // 253: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	88,  // 254: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	73,  // 255: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	175, // 256: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 257: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	57,  // 258: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	59,  // 259: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	131, // 260: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	184, // 261: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	112, // 262: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	114, // 263: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	116, // 264: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	112, // 265: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	112, // 266: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	80,  // 267: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	90,  // 268: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	96,  // 269: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	98,  // 270: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	101, // 271: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	120, // 272: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	143, // 273: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	146, // 274: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	148, // 275: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	150, // 276: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	228, // [228:277] is the sub-list for method output_type
+	179, // [179:228] is the sub-list for method input_type
+	178, // [178:179] is the sub-list for extension type_name
+	177, // [177:178] is the sub-list for extension extendee
+	0,   // [0:177] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }

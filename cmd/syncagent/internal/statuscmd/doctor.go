@@ -124,10 +124,6 @@ func resetClock(ctx context.Context, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	if hidden := r.GetHidden(); len(hidden) > 0 {
-		return api.Errorf(api.CodeOldVersion, "the agent has set its clock back, but is too old to withdraw its writes from the future: %s", cli.Some(hidden)).
-			WithHint("upgrade and restart it, and repeat the command before %s", r.GetUntil().AsTime().Format(time.RFC3339))
-	}
 	result := map[string]any{"back_s": r.GetBackS()}
 	if len(r.GetWithdrawn()) > 0 {
 		result["withdrawn"] = r.GetWithdrawn()

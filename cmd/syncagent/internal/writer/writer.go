@@ -224,7 +224,7 @@ func (w *Writer) wrote(r *apiv1.WriteResponse, ops []*apiv1.Op) {
 			w.widenScope(op.GetDelete().GetPath() + op.GetPut().GetPath())
 		}
 	}
-	w.warnings.add(r, ops)
+	w.warnings.add(r)
 	if w.OnWrite != nil {
 		w.OnWrite(r)
 	}
