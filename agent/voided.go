@@ -1,13 +1,9 @@
 package agent
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,7 +14,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/statefile"
 )
 
 const (
@@ -29,12 +25,12 @@ const (
 // voidedWrites raises the alarm about what a new host wrote under the first policy, and the present one does not allow. Their authors were
 // told that they succeeded. It is safe for concurrent use.
 type voidedWrites struct {
-	file   string
 	store  *crdtstore.Store
 	alarms *alarm.Alarms
 	log    *slog.Logger
 
 	mu    sync.Mutex
+	file  statefile.File[voidedFile]
 	saved voidedFile
 }
 
@@ -45,13 +41,11 @@ type voidedFile struct {
 }
 
 func openVoided(dir string, store *crdtstore.Store, alarms *alarm.Alarms, log *slog.Logger) *voidedWrites {
-	v := &voidedWrites{file: filepath.Join(dir, "voided.json"), store: store, alarms: alarms, log: log}
-	text, err := os.ReadFile(v.file)
-	if err == nil {
-		err = json.Unmarshal(text, &v.saved)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("list of voided writes not read", "file", v.file, "error", err)
+	v := &voidedWrites{file: statefile.At[voidedFile](filepath.Join(dir, "voided.json")), store: store, alarms: alarms, log: log}
+	var err error
+	v.saved, err = v.file.Load()
+	if err != nil {
+		log.Warn("list of voided writes not read", "file", v.file.Name(), "error", err)
 	}
 	v.report()
 	return v
@@ -97,10 +91,7 @@ func (v *voidedWrites) look(time.Time) {
 }
 
 func (v *voidedWrites) save() {
-	text, err := json.Marshal(v.saved)
-	if err == nil {
-		err = atomicfile.Write(v.file, text, 0o600)
-	}
+	err := v.file.Save(v.saved)
 	if err != nil {
 		v.log.Warn("list of voided writes not saved", "error", err)
 	}
@@ -114,7 +105,7 @@ func (v *voidedWrites) report() {
 	}
 	names := strings.Join(paths[:min(len(paths), voidedNamed)], ", ")
 	if more := len(paths) - voidedNamed; more > 0 {
-		names += fmt.Sprintf(", and %d more in %s", more, v.file)
+		names += fmt.Sprintf(", and %d more in %s", more, v.file.Name())
 	}
 	v.alarms.Set(alarmcode.WriteVoided, "the policy does not allow what this host wrote before its first sync: "+names)
 }

@@ -202,7 +202,7 @@ var bugs = []bug{
 	{"lock-unconfirmed", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`*h.Answer != Answer{Asker: own.Version, Own: h.Version}`, notBug}}},
 	{"lock-skips-silent", by("internal/restartlock", "TestG17_SimulatedHosts"), []edit{{`return Silent`, `if BUG { return NoCause }; SAME`}}},
 	{"lock-forgotten", by("agent/hostlock", "TestG17_HolderKeepsItsLockAndItsGrantOverARestart"), []edit{
-		{`var saved map[string][]savedUser`, `if BUG { return nil }; SAME`},
+		{`saved, err := b.file.Load()`, `if BUG { return nil }; SAME`},
 	}},
 	{"lock-unmet", by("cmd/syncagent/internal/lives", "TestG17_HostsThatRegisterTogetherExcludeEachOther"), []edit{
 		{`r.unmet = r.meet(ctx, stored.ownPath, version)`, skipped},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/statefile"
 )
 
 // This file has the ledger, and keeps its list of locks and users in step with the mirrors of the host.
@@ -17,8 +18,6 @@ import (
 // Users change it by their requests (ledger_serve.go), and the rounds by their results (ledger_rounds.go). A user that has the lock
 // stays in it, and in its file, until it says that it is done, or until the host no longer has its mirror.
 type ledger struct {
-	// file is the path of locks.json.
-	file string
 	// lockAdded is notified for each new lock, so that follow is called soon.
 	lockAdded pause.Signal
 	// log gets each new reason of a wait, at debug level.
@@ -32,6 +31,8 @@ type ledger struct {
 	unstarted map[string]pause.Signal
 	// leaving counts the calls of Locks.Leave that have not been taken back. Unless it is zero, the host takes and lends no lock.
 	leaving int
+	// file is locks.json.
+	file statefile.File[savedLocks]
 	// unsaved says that the file is out of date.
 	unsaved bool
 	// changed is closed and replaced when a user that waits may get another answer.
@@ -41,7 +42,7 @@ type ledger struct {
 // newLedger returns an empty ledger.
 func newLedger(file string, lockAdded pause.Signal, log *slog.Logger) *ledger {
 	return &ledger{
-		file: file, lockAdded: lockAdded, log: log,
+		file: statefile.At[savedLocks](file), lockAdded: lockAdded, log: log,
 		byPrefix: map[string]*lock{}, unstarted: map[string]pause.Signal{}, changed: make(chan struct{}),
 	}
 }

@@ -1,18 +1,13 @@
 package hostlock
 
-import (
-	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"time"
-
-	"syncagent/internal/sys/atomicfile"
-)
+import "time"
 
 // This file reads and writes locks.json, by which a host keeps its restart locks across a crash. The file maps the prefix of each lock to
 // the users whose application may be down. A lock without such users is listed too, so that the host still deletes its value from the
 // store if the lock's mirror is removed while the agent is off.
+
+// savedLocks is the content of the file.
+type savedLocks map[string][]savedUser
 
 // savedUser is a userRecord as the file stores it. The file has the flags Holds and Forced in place of the state.
 type savedUser struct {
@@ -45,17 +40,9 @@ func (s savedUser) restored() *userRecord {
 
 // load fills a new ledger from its file, which may be missing. After an error, the ledger has the part that could be read.
 func (b *ledger) load() error {
-	text, err := os.ReadFile(b.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	var saved map[string][]savedUser
-	err = json.Unmarshal(text, &saved)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	saved, err := b.file.Load()
 	for prefix, users := range saved {
 		l := b.lockAt(prefix)
 		l.mirrored = true // until follow has seen the mirrors
@@ -73,7 +60,7 @@ func (b *ledger) save() error {
 	if !b.unsaved {
 		return nil
 	}
-	saved := map[string][]savedUser{}
+	saved := savedLocks{}
 	for prefix, l := range b.byPrefix {
 		saved[prefix] = []savedUser{}
 		for _, u := range l.users {
@@ -82,10 +69,7 @@ func (b *ledger) save() error {
 			}
 		}
 	}
-	text, err := json.Marshal(saved)
-	if err == nil {
-		err = atomicfile.Write(b.file, text, 0o600)
-	}
+	err := b.file.Save(saved)
 	b.unsaved = err != nil
 	return err
 }

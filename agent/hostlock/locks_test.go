@@ -11,6 +11,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
+	"syncagent/internal/sys/statefile"
 )
 
 func TestG17_SecondHostWaitsUntilTheFirstIsDone(t *testing.T) {
@@ -201,11 +202,11 @@ func TestFileOfAnEarlierReleaseIsReadAndWrittenAlike(t *testing.T) {
 			t.Fatal(err)
 		}
 		b := startLedger(file)
-		b.file, b.unsaved = file+".again", true
+		b.file, b.unsaved = statefile.At[savedLocks](file+".again"), true
 		if err := b.save(); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(b.file); err != nil || string(got) != text {
+		if got, err := os.ReadFile(b.file.Name()); err != nil || string(got) != text {
 			t.Errorf("got %s, %v", got, err)
 		}
 	})

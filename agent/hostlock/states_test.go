@@ -11,6 +11,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/restartlock"
+	"syncagent/internal/sys/statefile"
 )
 
 // checkRows fails for each row of a table that no step of a test has taken, and for a row that an earlier one hides.
@@ -59,7 +60,7 @@ func TestG17_StatesOfAUser(t *testing.T) {
 	const want, skip = apiv1.LockRequest_NEED_WANT, apiv1.LockRequest_NEED_SKIP
 	const repeat = apiv1.LockRequest_NEED_UNSPECIFIED
 	take, lose := (*ledger).take, func(b *ledger) { b.noteLost(testLock) }
-	breakFile := func(b *ledger) { b.file = filepath.Join(b.file, "below a file") }
+	breakFile := func(b *ledger) { b.file = statefile.At[savedLocks](filepath.Join(b.file.Name(), "below a file")) }
 	type step struct {
 		before  func(*ledger) // may be nil
 		need    apiv1.LockRequest_Need

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/conflict"
+	"syncagent/internal/sys/statefile"
 	"syncagent/internal/text/printable"
 )
 
@@ -41,7 +42,7 @@ type conflictReport struct {
 
 // conflictReports keeps that file. It is safe for concurrent use, and its readers never wait for the disk.
 type conflictReports struct {
-	file   string
+	file   statefile.File[conflictFile]
 	log    *slog.Logger
 	notice func(prefixes []string) // tells the store
 
@@ -50,9 +51,9 @@ type conflictReports struct {
 }
 
 func openConflictReports(file string, log *slog.Logger, notice func(prefixes []string)) *conflictReports {
-	r := &conflictReports{file: file, log: log, notice: notice}
-	var saved conflictFile
-	if err := readJSON(file, &saved); err != nil {
+	r := &conflictReports{file: statefile.At[conflictFile](file), log: log, notice: notice}
+	saved, err := r.file.Load()
+	if err != nil {
 		log.Warn("the list of edits that have lost cannot be read, and starts empty", "file", file, "error", err)
 		saved = conflictFile{}
 	}
@@ -78,7 +79,7 @@ func (r *conflictReports) update(change func(*conflictFile)) {
 	if maps.Equal(next.Shared, last.Shared) && slices.Equal(next.Reports, last.Reports) {
 		return
 	}
-	if err := writeJSON(r.file, next); err != nil {
+	if err := r.file.Save(*next); err != nil {
 		r.log.Warn("cannot record the edits that lose in mode both: after a restart the status may lack some", "error", err)
 	}
 	r.publish(next)

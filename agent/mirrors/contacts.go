@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"syncagent/internal/record"
+	"syncagent/internal/sys/statefile"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // contacts remembers when this host was in touch with which members, also over restarts, and when it last heard from each. All times
 // are agent time. It is safe for concurrent use.
 type contacts struct {
-	file string
+	file statefile.File[map[string][]span] // by the key of the member; only save uses it after the start
 	log  *slog.Logger
 
 	mu       sync.Mutex
@@ -29,8 +30,7 @@ type contacts struct {
 	looked   time.Time                      // when note was last called
 	changed  bool                           // the file has other spans
 
-	savedAt time.Time // only save uses these
-	failing bool
+	savedAt time.Time // only save uses it
 }
 
 // span is a time in which a member was connected. One that was open when the agent ended lasts until its next start, so renewals from
@@ -47,10 +47,9 @@ func (s span) has(t time.Time) bool {
 
 // openContacts reads the file. What cannot be read is forgotten, and values of that time expire without a delay.
 func openContacts(file string, log *slog.Logger) *contacts {
-	c := &contacts{file: file, log: log, spans: map[record.PublicKey][]span{}}
+	c := &contacts{file: statefile.At[map[string][]span](file), log: log, spans: map[record.PublicKey][]span{}}
 	c.heard, c.saidLeft = map[record.PublicKey]time.Time{}, map[record.PublicKey]time.Time{}
-	var saved map[string][]span
-	err := readJSON(file, &saved)
+	saved, err := c.file.Load()
 	if err != nil {
 		log.Warn("it is not known any more which members this host was in touch with", "file", file, "error", err)
 	}
@@ -158,7 +157,7 @@ func (c *contacts) saveSoon() {
 // save writes the file if the spans have changed. One goroutine at a time calls it.
 func (c *contacts) save() {
 	c.mu.Lock()
-	if !c.changed && !c.failing {
+	if !c.changed && !c.file.Unsaved() {
 		c.mu.Unlock()
 		return
 	}
@@ -168,10 +167,7 @@ func (c *contacts) save() {
 	}
 	c.changed = false
 	c.mu.Unlock()
-	err := writeJSON(c.file, saved)
-	if err != nil && !c.failing {
-		c.log.Warn("cannot record which members this host is in touch with: after a restart, renewed values may leave templates too early",
-			"error", err)
-	}
-	c.savedAt, c.failing = time.Now(), err != nil
+	c.file.SaveOrLog(saved, c.log.Warn,
+		"cannot record which members this host is in touch with: after a restart, renewed values may leave templates too early")
+	c.savedAt = time.Now()
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"reflect"
 	"slices"
 
 	"syncagent/agent/api"
@@ -14,6 +13,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/statefile"
 	"syncagent/internal/text/shell"
 )
 
@@ -23,11 +23,10 @@ import (
 
 // heldFiles is that list. The lock of services guards it.
 type heldFiles struct {
-	file string // empty: nothing is kept
+	file statefile.File[map[string]heldService]
 	log  *slog.Logger
 
-	byDir   map[string]heldService // nil: there was never a list
-	unsaved bool                   // the last write of the file has failed, and that is logged
+	byDir map[string]heldService // nil: there was never a list
 }
 
 // heldService is an ended service whose files have values that the host may no longer read.
@@ -39,26 +38,20 @@ type heldService struct {
 }
 
 func openHeldFiles(file string, log *slog.Logger) heldFiles {
-	h := heldFiles{file: file, log: log}
-	if err := readJSON(file, &h.byDir); err != nil {
-		h.byDir = nil
+	h := heldFiles{file: statefile.At[map[string]heldService](file), log: log}
+	byDir, err := h.file.Load()
+	if err != nil {
 		log.Warn("the files of ended services are not known until syncagent-services lists them again", "error", err)
+		return h
 	}
+	h.byDir = byDir
 	return h
 }
 
 // replace sets the list, and writes it if it has changed or the last attempt has failed.
 func (h *heldFiles) replace(byDir map[string]heldService) {
-	changed := !reflect.DeepEqual(byDir, h.byDir)
 	h.byDir = byDir
-	if h.file == "" || (!changed && !h.unsaved) {
-		return
-	}
-	err := writeJSON(h.file, byDir)
-	if err != nil && !h.unsaved {
-		h.log.Error("cannot record the files of ended services: after a restart, this host may confirm their erasure", "error", err)
-	}
-	h.unsaved = err != nil
+	h.file.SaveOrLog(byDir, h.log.Error, "cannot record the files of ended services: after a restart, this host may confirm their erasure")
 }
 
 // takeHeld takes a list from syncagent-services.

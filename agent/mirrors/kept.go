@@ -13,6 +13,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
 )
 
@@ -56,28 +57,27 @@ type keptVersion struct {
 // keeper tells the store what the mirrors of this host need. One goroutine at a time uses it, but any may call addDeadlines.
 type keeper struct {
 	store keeperStore
-	file  string
+	file  statefile.File[map[string]*keptFiles]
 	log   *slog.Logger
 
 	mirrors map[string]*keptFiles
 	changed bool // since the store was told
-	failing bool // to write the file
 
 	deadlines atomic.Pointer[map[string]time.Time] // the earliest keptVersion.Ends, by the names of mirrors with waves
 }
 
 // openKeeper reads the file. Call it before the store runs: the history may have ended while the agent was off.
 func openKeeper(store keeperStore, file string, log *slog.Logger) *keeper {
-	k := &keeper{store: store, file: file, log: log, mirrors: map[string]*keptFiles{}}
+	k := &keeper{store: store, file: statefile.At[map[string]*keptFiles](file), log: log, mirrors: map[string]*keptFiles{}}
 	k.deadlines.Store(&map[string]time.Time{})
-	var saved map[string]keptFiles
-	err := readJSON(file, &saved)
+	saved, err := k.file.Load()
 	if err != nil {
 		log.Warn("it is not known any more which versions stopped changes need: old ones may be dropped", "file", file, "error", err)
 	}
 	for key, its := range saved {
+		its = cmp.Or(its, &keptFiles{})
 		maps.DeleteFunc(its.Versions, func(_ string, v *keptVersion) bool { return v == nil })
-		k.mirrors[key] = &its
+		k.mirrors[key] = its
 	}
 	if len(saved) > 0 {
 		k.tellStore()
@@ -219,15 +219,12 @@ func (k *keeper) close(now time.Time) {
 
 // flush passes changes on to the store and the file.
 func (k *keeper) flush() {
-	if !k.changed && !k.failing {
+	if !k.changed && !k.file.Unsaved() {
 		return
 	}
 	k.tellStore()
-	err := writeJSON(k.file, k.mirrors)
-	if err != nil && !k.failing {
-		k.log.Warn("cannot record which versions stopped changes need: a restart may drop old ones", "error", err)
-	}
-	k.changed, k.failing = false, err != nil
+	k.file.SaveOrLog(k.mirrors, k.log.Warn, "cannot record which versions stopped changes need: a restart may drop old ones")
+	k.changed = false
 }
 
 func (k *keeper) tellStore() {

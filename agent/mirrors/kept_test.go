@@ -55,7 +55,7 @@ func (b *keeperBench) looks(n int, mirrors ...state) {
 func (b *keeperBench) restart() {
 	b.Keep(nil, nil)
 	b.now = b.now.Add(2 * leastHistory)
-	b.keeper = openKeeper(b, b.file, quiet())
+	b.keeper = openKeeper(b, b.file.Name(), quiet())
 }
 
 func appMirror(word mirror.State) state {

@@ -12,6 +12,7 @@ import (
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
 )
 
@@ -58,16 +59,14 @@ type waitKey struct {
 
 // waits finds the mirrors that have waited too long. One goroutine uses it.
 type waits struct {
-	file string
+	file statefile.File[waitsFile]
 	log  *slog.Logger
 
 	// began is when this host began to keep the file. Nothing says how long a rollout had been without a driver for it before then: an
 	// earlier release kept no ages, and a new host was not there.
 	began   time.Time
 	oldest  map[waitKey]wait
-	saved   map[waitKey]wait      // in the file
 	watched map[waitKey]time.Time // since when this process has seen it without a break
-	failing bool                  // to write the file
 }
 
 // waitsFile is the content of the file.
@@ -78,9 +77,8 @@ type waitsFile struct {
 
 // openWaits reads the file. What cannot be read counts anew.
 func openWaits(file string, log *slog.Logger) *waits {
-	w := &waits{file: file, log: log, oldest: map[waitKey]wait{}}
-	var saved waitsFile
-	err := readJSON(file, &saved)
+	w := &waits{file: statefile.At[waitsFile](file), log: log, oldest: map[waitKey]wait{}}
+	saved, err := w.file.Load()
 	if err != nil {
 		log.Warn("it is not known any more how long mirrors have waited", "file", file, "error", err)
 	}
@@ -89,7 +87,7 @@ func openWaits(file string, log *slog.Logger) *waits {
 			w.oldest[waitKey{name, kind}] = its
 		}
 	}
-	w.began, w.saved = saved.Began, maps.Clone(w.oldest)
+	w.began = saved.Began
 	return w
 }
 
@@ -208,27 +206,20 @@ func (s *state) describeWait(kind waitKind, w wait) string {
 
 // save writes the waits that have lasted for two looks, if these have changed. Shorter ones are not worth a write.
 func (w *waits) save(now time.Time) {
-	lasting := maps.Clone(w.oldest)
-	maps.DeleteFunc(lasting, func(_ waitKey, its wait) bool { return its.Since.Equal(now) })
-	first := w.began.IsZero() || w.began.After(now) // the clock may have been set back
-	if first {
+	if w.began.IsZero() || w.began.After(now) { // the clock may have been set back
 		w.began = now
 	}
-	if maps.Equal(lasting, w.saved) && !w.failing && !first {
-		return
-	}
 	byMirror := map[string]map[waitKind]wait{}
-	for key, its := range lasting {
+	for key, its := range w.oldest {
+		if its.Since.Equal(now) {
+			continue
+		}
 		if byMirror[key.mirror] == nil {
 			byMirror[key.mirror] = map[waitKind]wait{}
 		}
 		byMirror[key.mirror][key.kind] = its
 	}
-	err := writeJSON(w.file, waitsFile{w.began, byMirror})
-	if err != nil && !w.failing {
-		w.log.Warn("cannot record how long mirrors have waited: after a restart the time counts anew", "error", err)
-	}
-	w.saved, w.failing = lasting, err != nil
+	w.file.SaveOrLog(waitsFile{w.began, byMirror}, w.log.Warn, "cannot record how long mirrors have waited: after a restart the time counts anew")
 }
 
 // updateOverdue raises and clears the alarm about waits that take too long. The keeper gets the same states.

@@ -13,6 +13,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/progress"
 	"syncagent/internal/sys/pause"
+	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
 )
 
@@ -30,7 +31,7 @@ const (
 // after a restart: a host that has lost one does not count as up to date. It is safe for concurrent use.
 type services struct {
 	waves *waves
-	file  string // empty: nothing is kept
+	file  statefile.File[map[string]serviceInfo] // mu guards it
 	log   *slog.Logger
 	taken func() []string // returns the names of the mirrors in the configuration
 
@@ -43,7 +44,6 @@ type services struct {
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
 	kept     map[string]serviceInfo // as they are in the file
-	unsaved  bool                   // writing kept has failed, and that is logged
 	answered chan struct{}          // closed and replaced when one has answered
 	held     heldFiles
 	runs     int64 // of the triggers of all services, since the agent first heard of each
@@ -87,16 +87,17 @@ type service struct {
 
 // newServices reads the file, and that of the held files beside it. After an error none are known. All count as gone until they report.
 func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
-	s := &services{waves: waves, file: file, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
+	s := &services{waves: waves, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
 	s.hostNames = func() []string { return nil }
 	s.isDenied = func(prefix string) bool { return !waves.Store.Policy().MayReadPath(waves.Store.Self(), prefix) }
 	s.held = heldFiles{log: log}
 	if file != "" {
 		s.held = openHeldFiles(filepath.Join(filepath.Dir(file), "held.json"), log)
 	}
-	err := readJSON(file, &s.kept)
-	if err != nil {
-		s.kept = nil
+	s.file = statefile.At[map[string]serviceInfo](file)
+	kept, err := s.file.Load()
+	if err == nil {
+		s.kept = kept
 	}
 	for key, known := range s.kept {
 		known.Dir = cmp.Or(known.Dir, key) // earlier releases have only the key
@@ -124,14 +125,11 @@ func (s *services) save() {
 		}
 		now[key] = one.serviceInfo
 	}
-	if s.file == "" || !s.unsaved && reflect.DeepEqual(now, s.kept) {
+	if !s.file.Unsaved() && reflect.DeepEqual(now, s.kept) {
 		return
 	}
-	err := writeJSON(s.file, now)
-	if err != nil && !s.unsaved {
-		s.log.Error("cannot record the services of this host: after a restart it may miss that one has stopped", "error", err)
-	}
-	s.kept, s.unsaved = now, err != nil
+	s.file.SaveOrLog(now, s.log.Error, "cannot record the services of this host: after a restart it may miss that one has stopped")
+	s.kept = now
 	s.changed.Notify()
 }
 

@@ -62,7 +62,7 @@ func TestRemovedServiceIsForgotten(t *testing.T) {
 	silent, cutShort := afterRemoval(t), afterRemoval(t)
 	silent.endSilent(time.Now().Add(reportKept / 2))
 	cutShort.ended("1")
-	restarted, err := newServices(nil, afterRemoval(t).file, quiet())
+	restarted, err := newServices(nil, afterRemoval(t).file.Name(), quiet())
 	if err != nil {
 		t.Fatal(err)
 	}

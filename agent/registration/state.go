@@ -1,17 +1,12 @@
 package registration
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/statefile"
 	"syncagent/sync/spec"
 )
 
@@ -58,39 +53,25 @@ type state struct {
 	Paused   []entry           `json:"paused,omitempty"`
 	Written  map[string]string `json:"written,omitempty"` // the name of the entry, by each path that may have a value; noted before the write
 
-	file  string
-	saved []byte
+	file statefile.File[state]
 }
 
 // openState returns an empty state with an error.
-func openState(file string) (*state, error) {
-	s := &state{Written: map[string]string{}, file: file, saved: []byte("{}")}
-	text, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
+func openState(name string) (*state, error) {
+	file := statefile.At[state](name)
+	s, err := file.Load()
+	if err != nil {
+		s = state{}
 	}
-	read := state{Written: map[string]string{}, file: file, saved: text}
-	if err == nil {
-		err = json.Unmarshal(text, &read)
+	if s.Written == nil {
+		s.Written = map[string]string{}
 	}
-	if err != nil || read.Written == nil {
-		return s, err
-	}
-	return &read, nil
+	s.file = file
+	return &s, err
 }
 
 // save writes the state if it has changed.
-func (s *state) save() error {
-	text, err := json.Marshal(s)
-	if err != nil || bytes.Equal(text, s.saved) {
-		return err
-	}
-	if err := atomicfile.Write(s.file, text, 0o600); err != nil {
-		return err
-	}
-	s.saved = text
-	return nil
-}
+func (s *state) save() error { return s.file.Save(*s) }
 
 func (s *state) isPaused(e entry) bool { return slices.ContainsFunc(s.Paused, e.continues) }
 

@@ -2,20 +2,15 @@ package staging
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 
 	"syncagent/agent/rollout"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/atomicfile"
+	"syncagent/internal/sys/statefile"
 )
 
 // Taken remembers the rollouts that this host has taken, so that it takes each one once. When the policy takes away a right of the
@@ -27,10 +22,10 @@ type Taken struct {
 	// Log gets the errors of writing the file; nil: the default logger. Set it before the first use.
 	Log *slog.Logger
 
-	file    string
 	readErr error
 
 	mu    sync.Mutex
+	file  statefile.File[rolloutsFile]
 	taken map[string]takenRollout // by prefix: what files show now
 	left  []string                // versions of plans, the latest last
 }
@@ -50,14 +45,10 @@ type rolloutsFile struct {
 
 // OpenTaken reads what a host has taken from its data directory. If the file cannot be read, it starts empty: see Err.
 func OpenTaken(dataDir string) *Taken {
-	r := &Taken{file: filepath.Join(dataDir, "rollouts.json")}
-	var f rolloutsFile
-	b, err := os.ReadFile(r.file)
-	if err == nil {
-		err = json.Unmarshal(b, &f)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.readErr = fmt.Errorf("read %s: %w", r.file, err)
+	r := &Taken{file: statefile.At[rolloutsFile](filepath.Join(dataDir, "rollouts.json"))}
+	f, err := r.file.Load()
+	if err != nil {
+		r.readErr = fmt.Errorf("read %s: %w", r.file.Name(), err)
 	}
 	r.taken, r.left = f.Taken, f.Left
 	if r.taken == nil {
@@ -136,10 +127,7 @@ func (r *Taken) leave(prefix string, at uint64) {
 // save is called with the lock. If it fails, the host may take a rollout again after its next start.
 func (r *Taken) save() {
 	r.left = r.left[max(0, len(r.left)-maxLeft):]
-	b, err := json.Marshal(rolloutsFile{maps.Clone(r.taken), r.left})
-	if err == nil {
-		err = atomicfile.Write(r.file, b, 0o600)
-	}
+	err := r.file.Save(rolloutsFile{r.taken, r.left})
 	if err != nil {
 		cmp.Or(r.Log, slog.Default()).Error("cannot record which rollouts this host has taken: after a restart it may take one again", "error", err)
 	}
