@@ -14,7 +14,8 @@ func FuzzJournal(f *testing.F) {
 	var good []byte
 	for _, n := range []Record{
 		{Mirror: &Header{Format: Format, ID: "id", Prefix: "/p", Dir: "/d"}},
-		{Made: []string{"sub"}},
+		{Made: []string{"sub"}, Notes: notes{"a": []byte("1"), "b": []byte("{}")}},
+		{Notes: notes{"a": []byte("null")}},
 		{Staged: []File{NewFile("sub/file", "sub/.syncagent-1.tmp", plan.Base{})}},
 		{Done: &Outcome{Seq: 1, Due: []string{"trigger"}}},
 		{Ran: &Ran{Trigger: "trigger", Seq: 1}},

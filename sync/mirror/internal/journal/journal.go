@@ -407,7 +407,7 @@ func (j *Journal) Removed() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// StartOver forgets everything except the changes that triggers have to see.
+// StartOver forgets everything except the notes, and the changes that triggers have to see.
 func (j *Journal) StartOver() error { return j.startOver(func(*state) *state { return newState() }) }
 
 // StartInNewDir is StartOver for a directory that was lost. Files that come back get their kept owner and mode again.
@@ -422,6 +422,7 @@ func (j *Journal) startOver(from func(*state) *state) error {
 	old := j.state
 	j.state = from(old)
 	j.state.due, j.state.Seq = old.due, old.Seq
+	j.state.notes = old.notes // only a release that knows a note can tell whether it has ended
 	j.state.identify(old.ID)
 	if err := j.rewrite(); err != nil {
 		j.state = old

@@ -45,6 +45,8 @@ type Record struct {
 
 	Rollouts *[]rolloutFile `json:"rollouts,omitempty"` // all paths that rollouts have changed, when they change
 
+	Notes notes `json:"notes,omitempty"` // those that change; rewritten journal: all
+
 	ID       string             `json:"id,omitempty"`       // once: see Summary.ID
 	End      *StepEnd           `json:"end,omitempty"`      // after the last outcome of a step that has several
 	Tried    *Ran               `json:"attempt,omitempty"`  // see Journal.Tried

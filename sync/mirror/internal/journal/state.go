@@ -25,6 +25,7 @@ type state struct {
 	removed  map[string]plan.Kept // of paths without a base
 
 	inherited map[string]string // see Journal.Inherited
+	notes     notes
 }
 
 // Summary is the part of the state that concerns the mirror as a whole.
@@ -51,7 +52,7 @@ func newState() *state {
 	return &state{
 		base: map[string]plan.Base{}, dirs: layout.Set{}, due: map[string]map[string]Mark{}, gaveUp: map[string]Failure{}, good: map[string]Good{},
 		rollouts: map[string]Rollout{}, changes: changes{of: map[string]*change{}}, removed: map[string]plan.Kept{},
-		inherited: map[string]string{},
+		inherited: map[string]string{}, notes: notes{},
 	}
 }
 
@@ -77,6 +78,7 @@ func (l *state) apply(n Record) error {
 	}
 	l.rollouts = rollouts
 	l.identify(n.ID)
+	l.notes.apply(n.Notes)
 	maps.Copy(l.removed, n.Removed)
 	if n.Mirror != nil {
 		l.Header = *n.Mirror
@@ -280,6 +282,7 @@ func writeLines(w io.Writer, l *state) (size int64, err error) {
 	for path, g := range l.good {
 		add(Record{Good: []goodFile{{path, g.Version.String(), g.MadeOf}}})
 	}
+	l.notes.write(add)
 	l.writeVerdicts(add)
 	return size, errors.Join(err, out.Flush())
 }
