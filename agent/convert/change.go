@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"reflect"
@@ -12,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"syncagent/internal/text/usertext"
-	"syncagent/internal/text/yamltext"
 )
 
 // Change is a line of a batch, and of what export writes. A nil pointer is an absent field, not an empty one.
@@ -51,15 +51,10 @@ func ParseChange(line []byte) (c Change, err error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return c, errorf("more than one JSON object")
 	}
-	if hasHalfCharacter(line) {
+	if checkUnicode(line) != nil {
 		return c, errorf("a \\u escape that stands for no character").WithHint("use value_base64 for binary values")
 	}
 	return c, nil
-}
-
-// hasHalfCharacter reports whether valid JSON has an escape that encoding/json would turn into U+FFFD.
-func hasHalfCharacter(text []byte) bool {
-	return bytes.Contains(text, []byte(`\u`)) && yamltext.HalfCharacter(string(text)) >= 0 // most texts need no copy
 }
 
 var errNotUTF8 = errorf("%v", usertext.ErrNotText).
@@ -70,7 +65,8 @@ func checkUnicode(text []byte) error {
 	if !utf8.Valid(text) {
 		return errNotUTF8
 	}
-	if hasHalfCharacter(text) {
+	hasEscapes := bytes.Contains(text, []byte(`\u`)) // most texts need no second pass
+	if hasEscapes && !jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)) {
 		return errorf("it has a \\u escape that stands for no character")
 	}
 	return nil

@@ -3,6 +3,7 @@ package template
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"iter"
@@ -18,6 +19,8 @@ import (
 
 // The functions that read JSON and YAML. Their errors quote nothing of the text.
 
+const notJSON = "it is not valid JSON of this kind"
+
 func parseJSON(s string) (any, error) {
 	if s == "" {
 		return map[string]any{}, nil
@@ -30,86 +33,92 @@ func unmarshal[T any](s string) (any, error) {
 	if err := parseable(s, maxItems, ",", "[", "{"); err != nil {
 		return nil, err
 	}
-	invalid := &textError{text: s, reason: "it is not valid JSON of this kind"}
 	if !utf8.ValidString(s) {
-		invalid.reason = "it has bytes that are not UTF-8"
-		return nil, invalid
+		return nil, &textError{text: s, reason: "it has bytes that are not UTF-8"}
 	}
-	d := json.NewDecoder(strings.NewReader(s))
-	d.UseNumber()
-	var v any
-	if err := d.Decode(&v); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			invalid.line = lineAt(s, int(syntax.Offset)-1) // the offset is after the wrong byte
-		} else if errors.Is(err, io.ErrUnexpectedEOF) {
-			invalid.line = lineAt(s, len(s)-1)
-		}
-		return nil, invalid
+	d := jsontext.NewDecoder(strings.NewReader(s))
+	v, err := nextJSON(d)
+	if err != nil {
+		return nil, explainJSON(s, err)
 	}
 	if rest := strings.TrimLeft(s[d.InputOffset():], " \t\r\n"); rest != "" {
-		invalid.line = lineAt(s, len(s)-len(rest))
-		return nil, invalid
+		return nil, &textError{text: s, reason: notJSON, line: lineAt(s, len(s)-len(rest))}
 	}
-	if at := yamltext.HalfCharacter(s); at >= 0 {
-		invalid.reason, invalid.line = `an escape with \u is half of a character`, lineAt(s, at)
-		return nil, invalid
-	}
-	if _, fits := v.(T); !fits && v != nil {
-		return nil, invalid
-	}
-	names := 0
-	v, err := fromJSON(v, &names)
-	if err != nil {
-		invalid.reason = "a number is too large"
-		return nil, invalid
-	}
-	if names != namesIn(s) { // encoding/json keeps the last of two equal names
-		invalid.reason = "a name occurs twice in one object"
-		_, err = parseYAML(s) // it knows the line
-		if twice, ok := errors.AsType[*textError](err); ok {
-			invalid.line = twice.line
-		}
-		return nil, invalid
+	_, fits := v.(T)
+	_, isNull := v.(null)
+	if !fits && !isNull {
+		return nil, &textError{text: s, reason: notJSON}
 	}
 	return v, nil
 }
 
-// namesIn counts the names of all objects in valid JSON.
-func namesIn(s string) (names int) {
-	quoted := false
-	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case c == ':' && !quoted:
-			names++
-		}
+// nextJSON reads one value, with the numbers and nulls of templates. The decoder limits its depth, and refuses a name that occurs twice.
+func nextJSON(d *jsontext.Decoder) (any, error) {
+	token, err := d.ReadToken()
+	if err != nil {
+		return nil, err
 	}
-	return names
+	switch token.Kind() {
+	case jsontext.KindNull:
+		return null(nil), nil
+	case jsontext.KindTrue, jsontext.KindFalse:
+		return token.Bool(), nil
+	case jsontext.KindNumber:
+		return jsonNumber(token.String())
+	case jsontext.KindBeginArray:
+		return restOfArray(d)
+	case jsontext.KindBeginObject:
+		return restOfObject(d)
+	}
+	return token.String(), nil
 }
 
-// fromJSON replaces the numbers and nulls in a decoded value by those of templates, and counts its names. It changes lists and maps in place.
-func fromJSON(v any, names *int) (_ any, err error) {
-	switch v := v.(type) {
-	case nil:
-		return null(nil), nil
-	case json.Number:
-		return jsonNumber(string(v))
-	case []any:
-		for i := 0; i < len(v) && err == nil; i++ {
-			v[i], err = fromJSON(v[i], names)
+func restOfArray(d *jsontext.Decoder) ([]any, error) {
+	list := []any{}
+	for d.PeekKind() != jsontext.KindEndArray {
+		element, err := nextJSON(d)
+		if err != nil {
+			return nil, err
 		}
-	case map[string]any:
-		*names += len(v)
-		for name, element := range v {
-			if _, isText := element.(string); !isText && err == nil {
-				v[name], err = fromJSON(element, names)
-			}
+		list = append(list, element)
+	}
+	_, err := d.ReadToken()
+	return list, err
+}
+
+func restOfObject(d *jsontext.Decoder) (map[string]any, error) {
+	object := map[string]any{}
+	for {
+		token, err := d.ReadToken()
+		if err != nil || token.Kind() == jsontext.KindEndObject {
+			return object, err
+		}
+		name := token.String() // the next read overwrites the token
+		object[name], err = nextJSON(d)
+		if err != nil {
+			return nil, err
 		}
 	}
-	return v, err
+}
+
+// explainJSON stands in for an error of nextJSON, which may quote the text.
+func explainJSON(s string, err error) *textError {
+	if errors.Is(err, io.EOF) { // it has only white space
+		return &textError{text: s, reason: notJSON}
+	}
+	// jsontext has no error of its own for half a character. But encoding/json accepts that, and so finds the faults of syntax alone.
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(s), new(json.RawMessage))); ok {
+		return &textError{text: s, reason: notJSON, line: lineAt(s, int(syntax.Offset)-1)} // the offset is after the wrong byte
+	}
+	fault, ok := errors.AsType[*jsontext.SyntacticError](err)
+	if !ok {
+		return &textError{text: s, reason: "a number is too large"}
+	}
+	reason := `an escape with \u is half of a character`
+	if errors.Is(err, jsontext.ErrDuplicateName) {
+		reason = "a name occurs twice in one object"
+	}
+	return &textError{text: s, reason: reason, line: lineAt(s, int(fault.ByteOffset))}
 }
 
 func jsonNumber(text string) (any, error) {

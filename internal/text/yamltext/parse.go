@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
@@ -140,14 +139,14 @@ func checkAnchors(document *yaml.Node) error {
 
 // parseJSON returns a valid JSON text as a node of YAML.
 func parseJSON(text []byte, check func() error) (*yaml.Node, error) {
-	if at := HalfCharacter(string(text)); at >= 0 {
-		return nil, &Error{Line: 1 + bytes.Count(text[:at], []byte("\n")), Reason: `an escape with \u is half of a character`}
-	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
+	d := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowDuplicateNames(true)) // visit refuses those, as it does in YAML
 	open := []*yaml.Node{{}}
 	for line, counted := 1, int64(0); len(open) > 1 || counted == 0; {
-		token, err := d.Token()
+		token, err := d.ReadToken()
+		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok { // the only fault that isJSON lets pass
+			line += bytes.Count(text[counted:syntax.ByteOffset], []byte("\n"))
+			return nil, &Error{Line: line, Reason: `an escape with \u is half of a character`}
+		}
 		if err != nil {
 			return nil, &Error{Line: line, Reason: "it is not JSON"}
 		}
@@ -157,55 +156,28 @@ func parseJSON(text []byte, check func() error) (*yaml.Node, error) {
 		line += bytes.Count(text[counted:d.InputOffset()], []byte("\n"))
 		counted = d.InputOffset()
 		n, parent := &yaml.Node{Kind: yaml.ScalarNode, Line: line}, open[len(open)-1]
-		switch token := token.(type) {
-		case json.Delim:
-			if token == '}' || token == ']' {
-				open = open[:len(open)-1]
-				continue
-			}
+		switch token.Kind() {
+		case jsontext.KindEndObject, jsontext.KindEndArray:
+			open = open[:len(open)-1]
+			continue
+		case jsontext.KindBeginObject:
 			n.Kind, n.Tag = yaml.MappingNode, "!!map"
-			if token == '[' {
-				n.Kind, n.Tag = yaml.SequenceNode, "!!seq"
-			}
 			open = append(open, n)
-		case string:
-			n.Tag, n.Value, n.Style = "!!str", token, yaml.DoubleQuotedStyle
-		case json.Number:
+		case jsontext.KindBeginArray:
+			n.Kind, n.Tag = yaml.SequenceNode, "!!seq"
+			open = append(open, n)
+		case jsontext.KindString:
+			n.Tag, n.Value, n.Style = "!!str", token.String(), yaml.DoubleQuotedStyle
+		case jsontext.KindNumber:
 			n.Tag, n.Value, n.Style = "!!float", token.String(), yaml.TaggedStyle
-		case bool:
-			n.Tag, n.Value = "!!bool", strconv.FormatBool(token)
+		case jsontext.KindTrue, jsontext.KindFalse:
+			n.Tag, n.Value = "!!bool", token.String()
 		default:
 			n.Tag = "!!null"
 		}
 		parent.Content = append(parent.Content, n)
 	}
 	return open[0].Content[0], nil
-}
-
-// HalfCharacter returns the offset of the first escape in valid JSON that is half of a surrogate pair, or -1. encoding/json turns
-// it into U+FFFD without an error.
-func HalfCharacter(text string) int {
-	const size = len(`\u0000`)
-	escaped := func(at int) rune {
-		if !strings.HasPrefix(text[at:], `\u`) {
-			return 0
-		}
-		code, _ := strconv.ParseInt(text[at+2:at+size], 16, 32) // the JSON is valid
-		return rune(code)
-	}
-	for at := 0; ; at += 2 { // the backslash, and what it escapes
-		next := strings.IndexByte(text[at:], '\\')
-		if next < 0 {
-			return -1
-		}
-		at += next
-		if first := escaped(at); utf16.IsSurrogate(first) {
-			if utf16.DecodeRune(first, escaped(at+size)) == utf8.RuneError {
-				return at
-			}
-			at += size
-		}
-	}
 }
 
 // quoted are the parts of errors about YAML that quote a value.

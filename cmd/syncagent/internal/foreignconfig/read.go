@@ -3,6 +3,7 @@ package foreignconfig
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,6 @@ import (
 	"syncagent/internal/text/lazyregexp"
 	"syncagent/internal/text/nesting"
 	"syncagent/internal/text/usertext"
-	"syncagent/internal/text/yamltext"
 	"syncagent/sync/spec"
 	"syncagent/sync/template"
 )
@@ -166,7 +166,7 @@ var errNotConsul = errors.New("it is not a configuration of consul-template")
 // parseHCL reads HCL, or its form in JSON.
 func parseHCL(text []byte) (all block, err error) {
 	if json.Valid(text) {
-		if yamltext.HalfCharacter(string(text)) >= 0 {
+		if !jsontext.Value(text).IsValid(jsontext.AllowDuplicateNames(true)) { // the text is UTF-8, so no other fault is left
 			return nil, errors.New("it has a \\u escape for half of a character")
 		}
 		text = []byte(jsonString().ReplaceAllStringFunc(string(text), withPlainEscapes))

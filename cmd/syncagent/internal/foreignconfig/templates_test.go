@@ -74,6 +74,7 @@ func TestTextsAreConvertedOrRefused(t *testing.T) {
 		{"a.toml", confd + `["/env/*/web"]`, "without wildcards"},
 		{"a.toml", confd + `"/web"`, "want a list"},
 		{"a.json", consul + `"\/bin\/echo \ud83d\ude80 \\u003c \u003c"}]}`, "on_change: \"/bin/echo \U0001f680 \\\\u003c <\""},
+		{"a.json", consul + `"\u0061", "perms": "0600", "perms": "0600"}]}`, `on_change: "a"`},
 		{"a.json", consul + `"\ud83d"}]}`, "half of a character"},
 		{"a.json", consul + "\"caf\xe9\"}]}", "save it as UTF-8"},
 		{"a.hcl", `template { command = "\777" }`, "a.hcl: "},
