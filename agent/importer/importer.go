@@ -18,6 +18,7 @@ import (
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/unary"
 )
 
 // Options say which files an Importer takes, and what it does with the other paths below its prefix.
@@ -229,7 +230,7 @@ func (i *Importer) has(ctx context.Context, name string) bool {
 	has, asked := i.tools[name]
 	if !asked {
 		path := record.Join(i.prefix, name)
-		r, err := call(ctx, i.Timeout, i.Agent.KV.Count, &apiv1.CountRequest{Prefix: path})
+		r, err := unary.Call(ctx, i.Timeout, i.Agent.KV.Count, &apiv1.CountRequest{Prefix: path})
 		if err != nil {
 			i.skipped = append(i.skipped, path)
 			i.uncounted = err

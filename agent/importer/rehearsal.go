@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/record"
+	"syncagent/internal/unary"
 )
 
 // Rehearsal is what the import of a directory would do.
@@ -62,7 +63,7 @@ func (i *Importer) findTooLarge(ctx context.Context, files convert.Dir, paths []
 			continue
 		}
 		if agent == nil {
-			agent, err = call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{path}})
+			agent, err = unary.Call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{path}})
 			if err != nil {
 				return found, err
 			}

@@ -6,8 +6,6 @@ import (
 	"iter"
 	"time"
 
-	"connectrpc.com/connect"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/agent/client"
@@ -60,17 +58,6 @@ type User interface {
 	// ShowProgress shows the steps until end is called. Count is costly, and nil for a stream.
 	ShowProgress(count func() int) (end func())
 	Step() // counts one value of the input
-}
-
-// call makes one short request.
-func call[Q, A any](ctx context.Context, limit time.Duration, method func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	r, err := method(ctx, connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
 }
 
 // gaps returns what a list with a check lacks, or nil if the agent cannot tell.

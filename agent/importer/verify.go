@@ -16,6 +16,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/text/shell"
+	"syncagent/internal/unary"
 )
 
 // An import writes only what differs on its own host, and a wait is content with a later version of a path. So after the wait, the
@@ -61,7 +62,7 @@ func (i *Importer) intendLarge(ctx context.Context, put *apiv1.PutRequest, versi
 	if i.Waiter == nil || put.GetExpires() != nil {
 		return
 	}
-	r, err := call(ctx, i.Timeout, i.Agent.KV.History, &apiv1.HistoryRequest{Path: put.GetPath(), Version: version})
+	r, err := unary.Call(ctx, i.Timeout, i.Agent.KV.History, &apiv1.HistoryRequest{Path: put.GetPath(), Version: version})
 	if err != nil || len(r.GetEntries()) == 0 || r.GetEntries()[0].GetDropped() {
 		i.doubt(errUnseen(put.GetPath()))
 		i.intent.values.Add(" " + put.GetPath()) // any state will do
@@ -81,7 +82,7 @@ func (i *Importer) noteEnd(ctx context.Context) {
 	}
 	if i.intent.end == "" {
 		const anyPath = "/.syncagent" // one without versions, which could be ahead of the clock
-		r, err := call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{anyPath}})
+		r, err := unary.Call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{anyPath}})
 		i.intent.end = r.GetHlc()
 		i.doubt(err)
 	}

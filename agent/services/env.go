@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
 	"syncagent/agent/inforce"
+	"syncagent/internal/unary"
 )
 
 // shortTimeout is how long a request to the agent may take by default.
@@ -38,13 +39,7 @@ func (env *Env) withTimeout(ctx context.Context) (context.Context, context.Cance
 
 // ask makes one request to the agent.
 func ask[Q, A any](ctx context.Context, env *Env, call func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
-	ctx, cancel := env.withTimeout(ctx)
-	defer cancel()
-	r, err := call(ctx, connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
+	return unary.Call(ctx, cmp.Or(env.Timeout, shortTimeout), call, request)
 }
 
 // policy returns the policy in force, with the rights at these paths.

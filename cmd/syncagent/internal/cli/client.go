@@ -14,6 +14,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
+	"syncagent/internal/unary"
 )
 
 // Agent returns the client of the agent that --server, --socket or the configuration names. It does not connect yet. If the flags or
@@ -158,19 +159,5 @@ func (env *Env) WithStreamTimeout(ctx context.Context) (context.Context, context
 
 // Ask makes one short call of the agent. It gives up after --timeout, or after ShortTimeout without the flag.
 func Ask[Q, A any](ctx context.Context, env *Env, call func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
-	return AskWithin(ctx, cmp.Or(env.Timeout, ShortTimeout), call, request)
-}
-
-// AskWithin makes one call of the agent, and gives up after limit. Zero means no limit.
-func AskWithin[Q, A any](ctx context.Context, limit time.Duration, call func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
-	if limit != 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
-	}
-	r, err := call(ctx, connect.NewRequest(request))
-	if err != nil {
-		return nil, err
-	}
-	return r.Msg, nil
+	return unary.Call(ctx, cmp.Or(env.Timeout, ShortTimeout), call, request)
 }

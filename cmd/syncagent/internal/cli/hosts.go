@@ -16,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
+	"syncagent/internal/unary"
 )
 
 // WaitSlack is the time that an agent has for its answer, in addition to the time that it waits for other hosts.
@@ -180,7 +181,7 @@ func (env *Env) alarmsOfLacking(ctx context.Context, hosts []*apiv1.HostProgress
 		return nil
 	}
 	// Without an answer the table lacks only this explanation.
-	fleet, _ := AskWithin(ctx, WaitSlack, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(time.Second)})
+	fleet, _ := unary.Call(ctx, WaitSlack, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(time.Second)})
 	for _, h := range fleet.GetHosts() {
 		if _, lacks := alarms[h.GetPeerId()]; lacks {
 			general := slices.DeleteFunc(h.GetReport().GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetSubject() != "" })

@@ -10,6 +10,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/unary"
 )
 
 type compactOptions struct{ dryRun bool }
@@ -33,7 +34,7 @@ is only useful before you retire a host.`,
 func runCompact(ctx context.Context, env *cli.Env, _ []string, o compactOptions) error {
 	compact := func(doing string, dryRun bool) (*apiv1.CompactResponse, error) {
 		defer env.AgentProgress(ctx, doing, "")()
-		return cli.AskWithin(ctx, env.Timeout, env.Agent().Storage.Compact, &apiv1.CompactRequest{DryRun: dryRun})
+		return unary.Call(ctx, env.Timeout, env.Agent().Storage.Compact, &apiv1.CompactRequest{DryRun: dryRun})
 	}
 	r, err := compact("measuring", true)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/unary"
 )
 
 type leaveOptions struct {
@@ -37,7 +38,7 @@ stored here, or exit with 7. Stop local writers first, and the agent afterwards.
 func runLeave(ctx context.Context, env *cli.Env, _ []string, o leaveOptions) error {
 	timeout := cmp.Or(env.Timeout, time.Minute)
 	request := &apiv1.LeaveRequest{Timeout: durationpb.New(timeout), Drop: o.drop}
-	r, err := cli.AskWithin(ctx, timeout+cli.ShortTimeout, env.Agent().Membership.Leave, request)
+	r, err := unary.Call(ctx, timeout+cli.ShortTimeout, env.Agent().Membership.Leave, request)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/unary"
 )
 
 type resetOptions struct{ dryRun bool }
@@ -31,7 +32,7 @@ directory as it is now, and removes nothing on either side. NAME is as in "synca
 
 func runReset(ctx context.Context, env *cli.Env, args []string, o resetOptions) error {
 	done := env.Busy("comparing")
-	r, err := cli.AskWithin(ctx, env.Timeout, env.Agent().Mirrors.ResetMirror, &apiv1.ResetMirrorRequest{Name: args[0], DryRun: true}) // it reads all files
+	r, err := unary.Call(ctx, env.Timeout, env.Agent().Mirrors.ResetMirror, &apiv1.ResetMirrorRequest{Name: args[0], DryRun: true}) // it reads all files
 	done()
 	if err != nil {
 		return err
@@ -41,7 +42,7 @@ func runReset(ctx context.Context, env *cli.Env, args []string, o resetOptions) 
 			countedFiles(r.GetPuts(), "put"), r.GetPrefix())
 	}
 	if !o.dryRun {
-		if _, err := cli.AskWithin(ctx, env.Timeout, env.Agent().Mirrors.ResetMirror, &apiv1.ResetMirrorRequest{Name: args[0]}); err != nil {
+		if _, err := unary.Call(ctx, env.Timeout, env.Agent().Mirrors.ResetMirror, &apiv1.ResetMirrorRequest{Name: args[0]}); err != nil {
 			return err
 		}
 	}

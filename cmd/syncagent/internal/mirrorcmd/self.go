@@ -17,6 +17,7 @@ import (
 	"syncagent/internal/sys/atomicfile"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/sys/safepath"
+	"syncagent/internal/unary"
 )
 
 // nameAgain is how often a mirror or template with {self} asks for the name of its host.
@@ -65,7 +66,7 @@ func (n *hostName) recallFor(target string) *hostName {
 
 // askName returns the name in the policy. Its errors wrap errNoName.
 func askName(ctx context.Context, c *client.Client) (string, error) {
-	id, err := cli.AskWithin(ctx, cli.ShortTimeout, c.Agent.ID, &apiv1.IDRequest{})
+	id, err := unary.Call(ctx, cli.ShortTimeout, c.Agent.ID, &apiv1.IDRequest{})
 	if err != nil {
 		e := api.ErrorOf(err)
 		return "", api.Errorf(e.Code, "%w: %s", errNoName, e.Message).WithHint("%s", e.Hint)

@@ -16,6 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/sys/pause"
+	"syncagent/internal/unary"
 )
 
 // A policy is made on one host, which may be cut off. That refuses no change. But before a change that keeps versions, the command says
@@ -76,7 +77,7 @@ func awaitMembers(ctx context.Context, env *cli.Env, done func(member, *apiv1.Ho
 	again func(open []member, confirmed int, waited time.Duration) bool,
 ) (open []member, confirmed int, err error) {
 	// In a large network, this connects the agent to the members that it has left out.
-	if _, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Peers, &apiv1.PeersRequest{}); err != nil {
+	if _, err := unary.Call(ctx, cli.ShortTimeout, env.Agent().Agent.Peers, &apiv1.PeersRequest{}); err != nil {
 		return nil, 0, err
 	}
 	settled := map[string]bool{}
@@ -110,11 +111,11 @@ func awaitMembers(ctx context.Context, env *cli.Env, done func(member, *apiv1.Ho
 
 // askMembers returns the report of the agent, and the other members.
 func askMembers(ctx context.Context, env *cli.Env, patience time.Duration) (own *apiv1.HostReport, members []member, err error) {
-	hosts, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(patience)})
+	hosts, err := unary.Call(ctx, cli.ShortTimeout, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(patience)})
 	if err != nil {
 		return nil, nil, err
 	}
-	status, err := cli.AskWithin(ctx, cli.ShortTimeout, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	status, err := unary.Call(ctx, cli.ShortTimeout, env.Agent().Agent.Status, &apiv1.StatusRequest{})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
+	"syncagent/internal/unary"
 )
 
 // EraseWait is how long hosts have to confirm an erasure without --timeout.
@@ -18,7 +19,7 @@ const EraseWait = 2 * time.Minute
 func (a *Admin) PublishOrders(ctx context.Context, env *cli.Env, at record.HLC, items []erasure.Item) (published bool, err error) {
 	for _, order := range erasure.Sign(a.ID, a.Key, at, items) {
 		// The agent answers between two rewrites of its store, which an earlier order may have caused.
-		_, err := cli.AskWithin(ctx, cmp.Or(env.Timeout, EraseWait), env.Agent().Erasures.Publish, &apiv1.PublishOrderRequest{Write: order.Append(nil)})
+		_, err := unary.Call(ctx, cmp.Or(env.Timeout, EraseWait), env.Agent().Erasures.Publish, &apiv1.PublishOrderRequest{Write: order.Append(nil)})
 		if err != nil {
 			return published, err
 		}

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/unary"
 )
 
 // compareWith says what differs between this agent and a peer, and why.
@@ -46,7 +47,7 @@ func compareWith(ctx context.Context, env *cli.Env, peer string) error {
 
 func comparePaths(ctx context.Context, env *cli.Env, p *apiv1.Peer) (*apiv1.CompareResponse, error) {
 	defer env.AgentProgress(ctx, "comparing", p.GetPeerId())()
-	return cli.AskWithin(ctx, env.Timeout, env.Agent().Agent.Compare, &apiv1.CompareRequest{PeerId: p.GetPeerId()})
+	return unary.Call(ctx, env.Timeout, env.Agent().Agent.Compare, &apiv1.CompareRequest{PeerId: p.GetPeerId()})
 }
 
 type diffReason struct {

@@ -9,6 +9,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/unary"
 )
 
 // listConnections prints how this agent is connected to the others: what fits a terminal, or all if long is set.
@@ -47,7 +48,7 @@ func markRelayed(ctx context.Context, env *cli.Env, peers []*apiv1.Peer) {
 	if len(unconnected) == 0 || len(unconnected) == len(peers) {
 		return
 	}
-	r, err := cli.AskWithin(ctx, answerTimeout(env), env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})
+	r, err := unary.Call(ctx, answerTimeout(env), env.Agent().Fleet.Hosts, &apiv1.HostsRequest{Timeout: hostsTimeout(env)})
 	if err != nil {
 		return // the list of connections is right without it
 	}

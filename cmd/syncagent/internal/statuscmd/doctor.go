@@ -20,6 +20,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/unary"
 )
 
 type doctorOptions struct {
@@ -120,7 +121,7 @@ func diagnoseRemote(ctx context.Context, env *cli.Env) error {
 const resetTime = 10 * time.Minute
 
 func resetClock(ctx context.Context, env *cli.Env) error {
-	r, err := cli.AskWithin(ctx, cmp.Or(env.Timeout, resetTime), env.Agent().Agent.ResetClock, &apiv1.ResetClockRequest{})
+	r, err := unary.Call(ctx, cmp.Or(env.Timeout, resetTime), env.Agent().Agent.ResetClock, &apiv1.ResetClockRequest{})
 	if err != nil {
 		return err
 	}

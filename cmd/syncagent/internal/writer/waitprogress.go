@@ -18,6 +18,7 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
+	"syncagent/internal/unary"
 )
 
 const (
@@ -41,7 +42,7 @@ func (w *Writer) showWait(ctx context.Context, question *apiv1.WaitRequest) (end
 	looks.Go(func() {
 		var line waitLine
 		for pause.For(ctx, lookPause) {
-			r, err := cli.AskWithin(ctx, cli.ShortTimeout, w.agent.KV.Wait, look)
+			r, err := unary.Call(ctx, cli.ShortTimeout, w.agent.KV.Wait, look)
 			if err == nil && len(r.GetHosts()) > 0 { // the wait itself reports errors
 				bar.SetText(line.text(look, r.GetHosts()))
 			}
