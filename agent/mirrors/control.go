@@ -13,7 +13,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
-	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/trigger"
 )
@@ -31,9 +30,6 @@ func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 
 // Configured returns how many mirrors and templates the configuration has. They come first in Status.
 func (s *Set) Configured() int { return len(s.current().list) }
-
-// Ask implements fleet.Mirrors.
-func (s *Set) Ask(list []progress.PathVersion) { s.services.ask(s.targetsOf(list), false) }
 
 // Report implements fleet.Mirrors.
 func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
@@ -57,19 +53,20 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 	if err != nil {
 		return nil, err
 	}
-	if one.controlled == nil {
+	o := one.outline()
+	if o.isGone() {
 		if request.GetAllHosts() {
 			return nil, notForAll(title, "does not run")
 		}
-		s.services.confirmEnd(one.dir)
+		s.services.confirmEnd(o.dir)
 		return &apiv1.ConfirmMirrorResponse{}, nil
 	}
-	now, err := one.holds(ctx)
+	now, err := holdsOf(ctx, one)
 	if err != nil {
 		return nil, err
 	}
 	granted := holds(now.GetHolds()).grantedBy(request)
-	removesText := one.direction() == api.ModeTemplate && granted.has(apiv1.MirrorHold_KIND_REMOVALS)
+	removesText := o.isTemplate() && granted.has(apiv1.MirrorHold_KIND_REMOVALS)
 	if what := granted.local(removesText); what != "" && request.GetAllHosts() {
 		return nil, notForAll(title, what)
 	}
@@ -88,11 +85,12 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		if err != nil {
 			return nil, err
 		}
-		change := plannedPaths(one.waiting())
+		state := one.stateWithChanges()
+		change := plannedPaths(slices.Concat(state.waiting, state.refused))
 		if granted.has(apiv1.MirrorHold_KIND_ON_TRIAL, apiv1.MirrorHold_KIND_REFUSED) { // a refused change may be on trial again
 			change = append(change, now.GetOnTrial()...)
 		}
-		due, err = findDueDeletes(s.o.Store.Store, one.direction(), list.GetHeld())
+		due, err = findDueDeletes(s.o.Store.Store, o.mode, list.GetHeld())
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +105,7 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 		if i := slices.IndexFunc(paths, func(p string) bool { return !mayWrite(p) }); i >= 0 {
 			return nil, fmt.Errorf("write %s: %w", paths[i], crdtstore.ErrDenied)
 		}
-		if err := s.checkOtherParts(ctx, title, one, granted, marked); err != nil {
+		if err := s.checkOtherParts(ctx, title, state.sources(), granted, marked); err != nil {
 			return nil, err
 		}
 		if err := marked.write(ctx, s.o.Store); err != nil {
@@ -144,16 +142,16 @@ func (s *Set) Confirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest, 
 }
 
 // toConfirm returns the mirror that a request means.
-func (s *Set) toConfirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest) (namesake, error) {
+func (s *Set) toConfirm(ctx context.Context, request *apiv1.ConfirmMirrorRequest) (listed, error) {
 	all, err := s.namesakes(request.GetName(), true)
 	if err != nil {
-		return namesake{}, err
+		return nil, err
 	}
-	return choose(request.GetName(), all, func(one namesake) (bool, error) {
-		if one.controlled == nil {
+	return choose(request.GetName(), all, func(one listed) (bool, error) {
+		if o := one.outline(); o.isGone() {
 			return true, nil
 		}
-		now, err := one.holds(ctx)
+		now, err := holdsOf(ctx, one)
 		return len(holds(now.GetHolds()).grantedBy(request)) > 0, err
 	})
 }
@@ -164,26 +162,15 @@ func (s *Set) Reset(ctx context.Context, title string, dryRun bool) (*apiv1.Rese
 	if err != nil {
 		return nil, err
 	}
-	one, err := choose(title, all, func(one namesake) (bool, error) { return one.halted, nil })
+	one, err := choose(title, all, func(one listed) (bool, error) {
+		now := one.state()
+		return now.word() == mirror.StateHalted, nil
+	})
 	if err != nil {
 		return nil, err
 	}
 	result, err := one.do(ctx, &apiv1.MirrorCommand{StartAnew: &apiv1.ResetMirrorRequest{DryRun: dryRun}})
 	return result.GetStartAnew(), err
-}
-
-// Shown returns the prefixes and paths whose values the files of this host show or publish.
-func (s *Set) Shown() (prefixes []string) {
-	for _, one := range s.current().list {
-		if one.template != nil {
-			prefixes = append(prefixes, one.template.UsedPaths()...)
-		} else {
-			prefixes = append(prefixes, one.Mirror.Status().Prefix)
-		}
-	}
-	prefixes = append(prefixes, s.services.shown()...)
-	slices.Sort(prefixes)
-	return slices.Compact(prefixes)
 }
 
 func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
@@ -216,30 +203,6 @@ func triggerStatus(r *trigger.Runner) (all []*apiv1.Trigger) {
 	return all
 }
 
-// controlled is a mirror that takes commands: one of the configuration, or one in a process of its own.
-type controlled interface {
-	do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
-	holds(ctx context.Context) (*apiv1.MirrorHolds, error)
-	waiting() []mirror.Planned // for other hosts, or refused
-	direction() string         // its mode
-	sources() []string         // see state.source; of a template, what it reads
-}
-
-func (one *Mirror) direction() string { return one.mode }
-
-func (one *Mirror) sources() []string {
-	if one.template != nil {
-		return one.template.UsedPaths()
-	}
-	now := one.state()
-	now.include, _ = one.Patterns()
-	return []string{now.source()}
-}
-
-func (one *Mirror) waiting() []mirror.Planned {
-	return one.valuesOf(append(one.Waiting(), one.Refused()...))
-}
-
 // do carries out a command. What a confirmation grants must match holds.grantedBy.
 func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.MirrorResult, err error) {
 	r = &apiv1.MirrorResult{Id: c.GetId()}
@@ -247,12 +210,12 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	case c.GetListHeld() && one.template == nil: // the file of a template is no path of the store
 		r.Held = one.Held()
 	case c.GetListHolds():
-		r.Holds, err = one.holds(ctx)
+		r.Holds = one.holds()
 	case c.GetCopies() != nil:
 		r.Copies, err = one.copies(c.GetCopies())
 	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
 		r.Released = int64(one.template.Release())
-	case c.GetConfirm() && one.holdsOnlyModes(ctx):
+	case c.GetConfirm() && one.holdsOnlyModes():
 		r.Changes = int64(one.CloseFiles())
 	case c.GetConfirm():
 		r.Changes = int64(one.SkipWithoutRoom())

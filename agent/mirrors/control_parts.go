@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -20,12 +21,12 @@ import (
 // unrelated mirrors. So a confirmation for all hosts is refused only if a write or another host shows that the markers fall short.
 
 // checkOtherParts returns the refusal of some markers whose writes another host would go on holding.
-func (s *Set) checkOtherParts(ctx context.Context, title string, one controlled, granted holds, marked markers) error {
+func (s *Set) checkOtherParts(ctx context.Context, title string, sources []string, granted holds, marked markers) error {
 	writes, err := marked.writes(s.o.Store.Store)
 	if err != nil || len(writes) == 0 {
 		return err
 	}
-	host, err := s.hostWithOwnPart(ctx, one.sources(), writes)
+	host, err := s.hostWithOwnPart(ctx, sources, writes)
 	if err != nil {
 		return err
 	}
@@ -48,6 +49,15 @@ func (s *Set) checkOtherParts(ctx context.Context, title string, one controlled,
 	}
 	return api.Errorf(api.CodePrecondition, "mirror %s leaves out %s, which %s needs to take the same write, so nothing was done", title, path, host).
 		WithHint("run the command on a host that mirrors the whole write, or without --all-hosts on each host")
+}
+
+// sources returns the prefix or the single value of a mirror, or what its template reads.
+func (s *state) sources() []string {
+	mode, prefix := s.status.GetMode(), s.status.GetPrefix()
+	if mode == api.ModeTemplate {
+		return s.uses
+	}
+	return []string{cmp.Or(onlyValue(mode, prefix, s.include), prefix)}
 }
 
 // writes returns a version of each write that the markers confirm.

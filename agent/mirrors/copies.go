@@ -1,7 +1,6 @@
 package mirrors
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,22 +28,14 @@ const (
 	copiesAgain = 20 * time.Millisecond
 )
 
-var (
-	errEarlierService = errors.New("it is of an earlier release: restart it after the upgrade")
-	errServiceDown    = errors.New("its service does not run")
-)
+var errEarlierService = errors.New("it is of an earlier release: restart it after the upgrade")
 
 // holder is a mirror that may have copies of values, with its answer.
 type holder struct {
-	name     string
-	word     mirror.State
-	lockWait bool     // it waits for its restart lock
-	scope    string   // see state.scope
-	template bool     // it may have values that it does not read any more
-	reads    []string // the prefixes and paths of its values
-	do       func(context.Context, *apiv1.MirrorCommand) (*apiv1.MirrorResult, error)
+	mirror listed
+	state  state
 
-	mayHave bool // one of the asked paths is among reads, or may be
+	mayHave bool // one of the asked paths is among its values, or may be
 	copies  *apiv1.MirrorCopies
 	uses    []mirror.Planned // of copies
 	err     error            // why there is no answer
@@ -83,28 +74,29 @@ func (s *Set) Erasing(ctx context.Context, items []erasure.Item, dirs []record.T
 
 // obstacles judges the answer of a mirror. Ended is a path of which it has an erased version; empty: none.
 func (h *holder) obstacles(ended string) (all []erasure.Obstacle) {
-	title := "mirror " + h.name
-	if h.template {
-		title = "template " + h.name
+	name, word := h.state.status.GetName(), h.state.word()
+	title := "mirror " + name
+	if h.state.status.GetMode() == api.ModeTemplate {
+		title = "template " + name
 	}
 	add := func(reason erasure.Reason, format string, args ...any) {
-		all = append(all, erasure.Obstacle{Reason: reason, Detail: title + fmt.Sprintf(format, args...), DetailOf: h.scope})
+		all = append(all, erasure.Obstacle{Reason: reason, Detail: title + fmt.Sprintf(format, args...), DetailOf: h.state.scope()})
 	}
 	switch {
-	case ended != "" && h.word == mirror.StateHeld:
+	case ended != "" && word == mirror.StateHeld:
 		add(erasure.Mirror, " is held, and still has an old version of %s: repair the change, or run there: syncagent mirror confirm %s",
-			ended, shell.Quote(h.name))
-	case ended != "" && h.lockWait: // the asker may have no right to read the prefix of the lock
+			ended, shell.Quote(name))
+	case ended != "" && h.state.status.GetLockWait() != "": // the asker may have no right to read the prefix of the lock
 		add(erasure.Mirror, " waits for its restart lock, and still has an old version of %s: `syncagent status` there says why", ended)
 	case ended != "":
-		add(erasure.Mirror, " is %s, and still has an old version of %s", h.word, ended)
+		add(erasure.Mirror, " is %s, and still has an old version of %s", word, ended)
 	case !h.mayHave:
 	case errors.Is(h.err, errEarlierService):
 		add(erasure.EarlierRelease, " may have an old version, and %v", h.err)
 	case h.err != nil:
 		add(erasure.Mirror, " may have an old version, and cannot be asked: %v", h.err)
 	case h.copies.GetUnknown():
-		add(erasure.Mirror, " is %s, and its file may have an old version", h.word)
+		add(erasure.Mirror, " is %s, and its file may have an old version", word)
 	case len(h.copies.GetLeftovers()) > 0:
 		add(erasure.Working, " has yet to remove or replace %s", strings.Join(h.copies.GetLeftovers(), ", "))
 	}
@@ -186,12 +178,18 @@ func (s *Set) askCopies(ctx context.Context, paths *askedPaths) []*holder {
 	ctx, cancel := context.WithTimeout(ctx, copiesWait)
 	defer cancel()
 	var all []*holder
-	for _, h := range append(s.current().holders(), s.services.holders()...) {
-		if h.template && len(h.reads) == 0 && h.word != mirror.StateOK { // it has not said yet what it reads
-			h.reads = []string{"/"}
+	for _, one := range s.list() {
+		reads, ask := one.mayHave()
+		if !ask {
+			continue
 		}
-		h.mayHave = slices.ContainsFunc(h.reads, paths.mayLieBelow)
-		if h.mayHave || h.template {
+		h := &holder{mirror: one, state: one.state()}
+		isTemplate := h.state.status.GetMode() == api.ModeTemplate
+		if isTemplate && len(reads) == 0 && h.state.word() != mirror.StateOK { // it has not said yet what it reads
+			reads = []string{"/"}
+		}
+		h.mayHave = slices.ContainsFunc(reads, paths.mayLieBelow)
+		if h.mayHave || isTemplate { // a template may have values that it does not read any more
 			all = append(all, h)
 		}
 	}
@@ -205,12 +203,9 @@ func (s *Set) askCopies(ctx context.Context, paths *askedPaths) []*holder {
 
 // ask sets copies and uses. A service takes one question at a time.
 func (h *holder) ask(ctx context.Context, q *apiv1.MirrorCopiesQuestion) error {
-	if h.do == nil {
-		return errServiceDown
-	}
-	result, err := h.do(ctx, &apiv1.MirrorCommand{Copies: q})
+	result, err := h.mirror.do(ctx, &apiv1.MirrorCommand{Copies: q})
 	for err != nil && kv.CodeOf(err) == api.CodeBusy && pause.For(ctx, copiesAgain) {
-		result, err = h.do(ctx, &apiv1.MirrorCommand{Copies: q})
+		result, err = h.mirror.do(ctx, &apiv1.MirrorCommand{Copies: q})
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -223,60 +218,4 @@ func (h *holder) ask(ctx context.Context, q *apiv1.MirrorCopiesQuestion) error {
 	h.copies = result.GetCopies()
 	h.uses, err = waitingOf(h.copies.GetUses())
 	return err
-}
-
-// holders returns all mirrors of the group. Those that are paused answer from their files.
-func (g *group) holders() (all []*holder) {
-	for _, one := range g.list {
-		status := one.Status()
-		h := &holder{name: one.title, word: status.State, scope: scopeOf(one.mode, status.Prefix), reads: []string{status.Prefix}, do: one.do}
-		h.lockWait = one.lockWait() != ""
-		if one.value != nil {
-			h.reads = []string{one.value.Path}
-		}
-		if one.template != nil {
-			h.template, h.reads = true, one.templateReads()
-		}
-		all = append(all, h)
-	}
-	return all
-}
-
-// templateReads returns the paths and prefixes that a template reads, or read before it was paused.
-func (one *Mirror) templateReads() (reads []string) {
-	if !one.paused {
-		return one.template.UsedPaths()
-	}
-	for key := range one.template.LastValues() {
-		reads = append(reads, cmp.Or(strings.TrimSuffix(key, "/"), "/"))
-	}
-	return reads
-}
-
-// holders returns all services, also those that do not run.
-func (s *services) holders() (all []*holder) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, one := range s.list {
-		if one.reportsHeld() && s.held.byDir != nil { // the list says more
-			continue
-		}
-		h := &holder{name: one.shownAs, word: one.word(), scope: scopeOf(one.Mode, one.Prefix), reads: one.reads()}
-		h.template = one.Mode == api.ModeTemplate
-		if one.gone.IsZero() {
-			h.do = one.copiesSlot.do
-			h.lockWait = one.status.GetLockWait() != ""
-		}
-		all = append(all, h)
-	}
-	slices.SortFunc(all, func(a, b *holder) int { return strings.Compare(a.name, b.name) })
-	return all
-}
-
-// reads returns the prefixes and paths of the values of a service.
-func (one *service) reads() []string {
-	if one.Mode == api.ModeTemplate {
-		return one.Uses
-	}
-	return []string{cmp.Or(one.singleValue(), one.Prefix)}
 }

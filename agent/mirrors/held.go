@@ -92,8 +92,8 @@ func (s *services) noteHeld(r *apiv1.ReportMirrorRequest) {
 	}
 	for _, one := range s.list {
 		ends := r.GetEnded() && one.Dir == dir && !one.reportsHeld() && !one.isFollower()
-		if ends && slices.ContainsFunc(one.reads(), s.isDenied) {
-			byDir[dir] = heldService{Name: one.Name, Prefixes: one.reads(), Unlisted: true}
+		if o := one.outline(); ends && slices.ContainsFunc(o.reads(), s.isDenied) {
+			byDir[dir] = heldService{Name: one.Name, Prefixes: o.reads(), Unlisted: true}
 		}
 	}
 	s.held.replace(byDir)

@@ -145,10 +145,14 @@ func TestReportOfHeldFilesIsAskedOnlyWithoutAList(t *testing.T) {
 	m := &formerMember{t: t, dir: t.TempDir()}
 	m.restart()
 	m.says(heldReport())
-	without := len(m.holders())
+	asked := func() bool {
+		_, ask := m.listed()[0].mayHave()
+		return ask
+	}
+	without := asked()
 	m.lists(heldList())
-	if with := len(m.holders()); without != 1 || with != 0 {
-		t.Errorf("%d are asked without a list, and %d with one", without, with)
+	if with := asked(); !without || with {
+		t.Errorf("asked without a list: %v, with one: %v", without, with)
 	}
 }
 

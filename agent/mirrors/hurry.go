@@ -1,20 +1,6 @@
 package mirrors
 
-import (
-	"syncagent/internal/progress"
-	"syncagent/internal/record"
-)
-
-// Hurry implements fleet.Mirrors.
-func (s *Set) Hurry(list []progress.PathVersion) {
-	targets := s.targetsOf(list)
-	for _, one := range s.current().list {
-		for _, p := range targets {
-			one.hurry(p.Path, p.Version)
-		}
-	}
-	s.services.ask(targets, true)
-}
+import "syncagent/internal/record"
 
 // hurry reports that somebody waits for the commands after a version of a path.
 func (one *Mirror) hurry(path string, v record.Version) {

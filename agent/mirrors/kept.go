@@ -166,10 +166,7 @@ func (k *keeper) noteState(its *keptFiles, m *state, now time.Time) {
 	its.Removed, its.missed = time.Time{}, 0
 	switch {
 	case m.status.GetMode() != api.ModeTemplate:
-		uses := m.uses
-		if len(uses) == 0 {
-			uses = []string{m.status.GetPrefix()}
-		}
+		uses := []string{m.source()}
 		k.changed = k.changed || (!its.Frozen.IsZero() && !slices.Equal(uses, its.Uses)) // earlier releases kept all neighbours of a single file
 		its.Uses = uses
 	case m.namesItsVersions(), len(its.Uses) == 0:

@@ -294,7 +294,7 @@ const maxLockText = 1000
 
 // explain is the function of that name, with what restart locks have to do with the paths. They also hold up the files of a rollout.
 func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
-	mirrors := s.statesWithUses()
+	mirrors := s.states()
 	answer := explain(mirrors, paths, mayRead)
 	for i := range mirrors {
 		m := &mirrors[i]

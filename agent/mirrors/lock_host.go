@@ -40,19 +40,11 @@ func (s *Set) openLocks(file string) *hostlock.Locks {
 	})
 }
 
-// lockedMirrors returns the mirrors of the configuration that have a lock, and all services. It must stay cheap, since it is called every
-// second, even on hosts without a lock.
+// lockedMirrors implements hostlock.Options.Mirrors. It must stay cheap, since it is called every second, even on hosts without a lock.
 func (s *Set) lockedMirrors() (all []hostlock.Mirror) {
-	for _, one := range s.current().list {
-		if one.ownLock != nil {
-			all = append(all, hostlock.Mirror{Dir: one.Status().Dir, Journal: one.Identity().Journal, Lock: one.ownLock.Prefix()})
-		}
-	}
-	s.services.mu.Lock()
-	defer s.services.mu.Unlock()
-	for _, one := range s.services.list {
+	for _, one := range s.outlines() {
 		if !one.removed {
-			all = append(all, hostlock.Mirror{Dir: one.Dir, Journal: one.Journal, Lock: one.Lock})
+			all = append(all, hostlock.Mirror{Dir: one.dir, Journal: one.journal, Lock: one.lock})
 		}
 	}
 	return all

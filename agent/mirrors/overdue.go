@@ -224,17 +224,13 @@ func (w *waits) save(now time.Time) {
 
 // updateOverdue raises and clears the alarm about waits that take too long. The keeper gets the same states.
 func (s *Set) updateOverdue() {
-	states := s.services.states(nil)
-	for _, one := range s.current().list {
-		now := one.state()
-		if one.stalled() == "" { // else its journal may not answer
-			now.changes = one.changes(one.Waiting(), nil)
+	var states []state
+	for _, one := range s.list() {
+		if one.outline().stalled {
+			states = append(states, one.state())
+		} else {
+			states = append(states, one.stateWithChanges())
 		}
-		if one.template != nil {
-			now.uses = one.template.UsedPaths()
-		}
-		now.guarded = one.guarded
-		states = append(states, now)
 	}
 	now := s.o.Store.AgentTime()
 	s.keeper.look(states, now)

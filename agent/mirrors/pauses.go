@@ -1,81 +1,105 @@
 package mirrors
 
 import (
+	"cmp"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
 )
 
-// pauses remembers how far the paused mirrors had come, also across restarts. It is safe for concurrent use.
+// pauses remembers how far the paused mirrors had come, also across restarts. A pause replaces a mirror by one that never looks at its
+// files, so only the last state before the pause can tell. It is safe for concurrent use.
 type pauses struct {
-	file string
-	log  *slog.Logger
+	log *slog.Logger
 
-	mu   sync.Mutex
-	list []pausedMirror
+	mu      sync.Mutex
+	file    statefile.File[[]pausedMirror]
+	running map[pauseKey]stopPoint // by their last states
+	paused  map[pauseKey]stopPoint // these are in the file
+}
+
+// pauseKey names a mirror. With another prefix it has not come anywhere yet.
+type pauseKey struct {
+	Key    string `json:"dir"` // see outline.key
+	Prefix string `json:"prefix"`
 }
 
 type pausedMirror struct {
-	Dir    string     `json:"dir"`
-	Prefix string     `json:"prefix"`
-	End    serviceEnd `json:"end"`
+	pauseKey
+	End stopPoint `json:"end"`
 }
 
 func openPauses(file string, log *slog.Logger) *pauses {
-	p := &pauses{file: file, log: log}
-	if err := readJSON(file, &p.list); err != nil {
-		p.list = nil
+	p := &pauses{log: log, file: statefile.At[[]pausedMirror](file), running: map[pauseKey]stopPoint{}, paused: map[pauseKey]stopPoint{}}
+	saved, err := p.file.Load()
+	if err != nil {
 		log.Warn("paused mirrors count as out of date: their record cannot be read", "error", err)
+		return p
+	}
+	for _, m := range saved {
+		p.paused[m.pauseKey] = m.End
 	}
 	return p
 }
 
-// note records the paused mirrors of next. Call it while the mirrors of before still run. It blocks on the disk.
-func (p *pauses) note(before, next *group, now time.Time) {
-	known := p.all()
-	var list []pausedMirror
-	for _, one := range next.list {
-		if !one.paused {
-			continue
-		}
-		m := pausedMirror{Dir: one.target, Prefix: one.Status().Prefix}
-		if i := slices.IndexFunc(known, func(k pausedMirror) bool { return k.Dir == m.Dir && k.Prefix == m.Prefix }); i >= 0 {
-			m = known[i]
-		} else {
-			m.End = m.endIn(before, now)
-		}
-		list = append(list, m)
-	}
-	if slices.Equal(list, known) {
-		return
-	}
-	p.mu.Lock()
-	p.list = list
-	p.mu.Unlock()
-	if err := writeJSON(p.file, list); err != nil {
-		p.log.Warn("state of paused mirrors not saved", "error", err)
-	}
-}
-
-// endIn returns how far the mirror has come in a group. If it does not run there, it may lack anything.
-func (m pausedMirror) endIn(g *group, now time.Time) serviceEnd {
-	for _, one := range g.list {
-		if one.target != m.Dir || one.Status().Prefix != m.Prefix {
-			continue
-		}
-		s := one.state()
-		current := s.word() == mirror.StateOK && s.status.GetPending() == 0 && s.status.GetWaits() == "" && s.status.GetUnchecked() == ""
-		return serviceEnd{Time: now, FilesBehind: !current, Refused: s.status.GetVerdict().GetResult() != apiv1.Verdict_RESULT_PASSED}
-	}
-	return serviceEnd{Time: now, FilesBehind: true}
-}
-
-func (p *pauses) all() []pausedMirror {
+// see takes the state of a mirror. It blocks on the disk if a pause begins or ends.
+func (p *pauses) see(key string, status *apiv1.Mirror, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.list
+	name := pauseKey{key, status.GetPrefix()}
+	_, wasPaused := p.paused[name]
+	isPaused := mirror.State(status.GetState()) == statePaused
+	switch {
+	case !isPaused:
+		p.running[name] = stopPointOf(status, now)
+		delete(p.paused, name)
+	case !wasPaused: // one that was not seen running may lack anything
+		p.paused[name] = cmp.Or(p.running[name], stopPoint{Time: now, FilesBehind: true})
+	}
+	if isPaused != wasPaused {
+		p.save()
+	}
+}
+
+// stopPointOf returns how far a running mirror has come.
+func stopPointOf(m *apiv1.Mirror, now time.Time) stopPoint {
+	current := mirror.State(m.GetState()) == mirror.StateOK && m.GetPending() == 0 && m.GetWaits() == "" && m.GetUnchecked() == ""
+	return stopPoint{Time: now, FilesBehind: !current, Refused: m.GetVerdict().GetResult() != apiv1.Verdict_RESULT_PASSED}
+}
+
+// of returns how far a paused mirror had come.
+func (p *pauses) of(o *outline) stopPoint {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.paused[pauseKey{o.key, o.prefix}], stopPoint{Time: time.Now(), FilesBehind: true})
+}
+
+// keepOnly forgets all but some mirrors. It blocks on the disk.
+func (p *pauses) keepOnly(mirrors []outline) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isRemoved := func(name pauseKey, _ stopPoint) bool {
+		return !slices.ContainsFunc(mirrors, func(o outline) bool { return name == pauseKey{o.key, o.prefix} })
+	}
+	maps.DeleteFunc(p.running, isRemoved)
+	maps.DeleteFunc(p.paused, isRemoved)
+	p.save()
+}
+
+// save writes the file if it has changed. The caller holds mu.
+func (p *pauses) save() {
+	var list []pausedMirror
+	for name, end := range p.paused {
+		list = append(list, pausedMirror{name, end})
+	}
+	slices.SortFunc(list, func(a, b pausedMirror) int {
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Prefix, b.Prefix))
+	})
+	p.file.SaveOrLog(list, p.log.Warn, "state of paused mirrors not saved")
 }

@@ -3,7 +3,10 @@ package mirrors
 import (
 	"cmp"
 	"math"
+	"slices"
+	"strings"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
@@ -41,24 +44,18 @@ func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visibl
 func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 	// A rollout must not choose a host for a service that may never come, or may not use the path: it would wait for that in vain.
 	isAwaited := func() bool { return !q.rollouts || s.isReached(q.staged) }
-	files := s.services.files(q.PathVersion, isAwaited)
-	for _, one := range s.current().list {
-		f := namedFile{fileState: one.file(q.Path, q.Version, q.visible), gate: one.gate.snapshot(), rendered: one.template != nil}
-		f.name, f.scope, f.rollouts = one.title, scopeOf(one.mode, one.Mirror.Status().Prefix), takesRollouts(one.mode)
-		f.publishes = one.mode == string(mirror.ModePush)
-		f.presumed = q.rollouts && f.rendered && !record.AnyCovers(one.template.UsedPaths(), q.Path)
-		files = append(files, f)
-	}
 	var held fleet.MirrorProgress // a mirror may hold a version only because another one has refused it, whose fault then says more
-	for _, f := range files {
+	for _, one := range s.list() {
+		f := s.fileOf(one, q, isAwaited)
 		if !f.mirrored || (q.rollouts && !f.rollouts) {
 			continue
 		}
 		reached := stageOf(&f, q)
-		if f.publishes && reached.Stage == progress.StageNone { // the version is not its own, and will never reach its files
+		if f.mode == string(mirror.ModePush) && reached.Stage == progress.StageNone { // the version is not its own, and will never reach its files
 			continue
 		}
-		if f.presumed && !isAwaited() { // a rollout gives such a host a moment, and then leaves it out of the step
+		// Before its first text, a template claims its whole prefix. A rollout gives such a host a moment, and then leaves it out of the step.
+		if q.rollouts && f.isTemplate() && !record.AnyCovers(f.uses, q.Path) && !isAwaited() {
 			reached.Fault = cmp.Or(reached.Fault, "mirror "+f.name+": its template has not been rendered yet")
 		}
 		if f.Kind.Holds() {
@@ -70,15 +67,27 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 	return slowest(all, held)
 }
 
-// namedFile is a fileState with what --wait needs of its mirror's state. All of that would cost too much for each of many paths.
+// namedFile is a fileState with the outline of its mirror. The whole state would cost too much for each of many paths.
 type namedFile struct {
 	fileState
-	name, scope string
-	rollouts    bool
-	gate        *gateState // nil: none
-	rendered    bool       // by a template
-	publishes   bool       // in mode push
-	presumed    bool       // no text of the template is known to use the path; before its first one, it claims its whole prefix
+	outline
+}
+
+// fileOf returns how far a mirror is, for a wait or a rollout. A service that is about to come is not there yet, and has no fault.
+//
+// Two kinds of service may turn out to have no such file: one that may still report, and one that is slow to answer about a path outside
+// its last report. They count only if isAwaited says so.
+func (s *Set) fileOf(one listed, q question, isAwaited func() bool) namedFile {
+	f := namedFile{one.file(q.PathVersion, q.visible), one.outline()}
+	if f.unanswered && !isAwaited() && !one.selection()(q.Path) {
+		f.fileState = fileState{}
+	}
+	behind := !f.mirrored || f.isGone() // the follower notices a new group only some seconds after the agent
+	followerComes := behind && f.followsGroups && s.isOfOwnGroup(q.Path)
+	if followerComes || (f.mirrored && f.expected && isAwaited()) {
+		f.fileState = fileState{mirrored: true, Missing: true}
+	}
+	return f
 }
 
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
@@ -232,10 +241,11 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	current := q.shown.Compare(q.Version) >= 0
 	passing := awaitsRollout(f.Fault) && !q.rollouts // the rollout itself would wait for its own end
 	stuck := !there && q.concerns(f) && !passing
+	gate := f.gate.snapshot()
 	switch {
-	case stuck && f.Kind == progress.FaultStopped && f.gate != nil && f.gate.last.Held:
-		p := at(progress.StageNone, of+mirror.HeldBack+f.gate.last.brief)
-		p.Detail, p.DetailOf = of+mirror.HeldBack+f.gate.last.Why, f.scope
+	case stuck && f.Kind == progress.FaultStopped && gate != nil && gate.last.Held:
+		p := at(progress.StageNone, of+mirror.HeldBack+gate.last.brief)
+		p.Detail, p.DetailOf = of+mirror.HeldBack+gate.last.Why, f.scope()
 		return p
 	case stuck && f.Kind != progress.FaultStopped: // else the gate has been asked again
 		return at(progress.StageNone, of+f.Fault)
@@ -278,7 +288,7 @@ func (q question) concerns(f *namedFile) bool {
 		return !q.visible
 	}
 	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && !f.Missing
-	replaced := q.visible && (q.rollouts || !f.rendered)
+	replaced := q.visible && (q.rollouts || !f.isTemplate())
 	return !ofRemoval || !replaced
 }
 
@@ -359,4 +369,15 @@ func (s *Set) removedBy(path string) (removed []string) {
 		}
 	}
 	return removed
+}
+
+// isOfOwnGroup reports whether a path has the services of a group that this host is in.
+func (s *Set) isOfOwnGroup(path string) bool {
+	group, below := strings.CutPrefix(path, api.ServicesPrefix+"/")
+	rights := s.o.Store.Policy()
+	if !below || rights == nil {
+		return false
+	}
+	self := rights.Alias(s.o.Store.Self())
+	return slices.ContainsFunc(rights.File().Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, self) })
 }

@@ -212,12 +212,12 @@ func TestG13_HostThatSaysNothingOfItsUsesHasNotAnswered(t *testing.T) {
 
 func TestConfirmationFailsIfAServiceDoesNotListWhatItHolds(t *testing.T) {
 	wake := make(chan struct{}, 1)
-	service := runningService{commandSlot: &commandSlot{wake: wake}}
+	slot := &commandSlot{wake: wake}
 	go func() {
 		<-wake
-		service.finish(&apiv1.MirrorResult{Id: service.next().GetId()})
+		slot.finish(&apiv1.MirrorResult{Id: slot.next().GetId()})
 	}()
-	if holds, err := service.holds(t.Context()); kv.CodeOf(err) != api.CodePrecondition {
+	if holds, err := holdsOf(t.Context(), remote{&services{}, &service{slot: slot}}); kv.CodeOf(err) != api.CodePrecondition {
 		t.Errorf("it holds {%v}: %v", holds, err)
 	}
 }

@@ -81,7 +81,10 @@ func (s *Set) awaitsName(path string) bool {
 	if s.current().needsOtherName(present) {
 		return true
 	}
-	return former != "" && slices.ContainsFunc(s.services.shown(), func(prefix string) bool {
+	willCover := func(prefix string) bool {
 		return !record.Covers(prefix, path) && record.Covers(strings.ReplaceAll(prefix, former, present), path)
+	}
+	return former != "" && slices.ContainsFunc(s.outlines(), func(one outline) bool {
+		return one.service && slices.ContainsFunc(one.shown(), willCover)
 	})
 }

@@ -35,7 +35,8 @@ type services struct {
 	log   *slog.Logger
 	taken func() []string // returns the names of the mirrors in the configuration
 
-	hostNames func() []string // see Set.hostNames
+	hostNames func() []string                        // see Set.hostNames
+	seen      func(key string, status *apiv1.Mirror) // is called for each report, with mu locked
 
 	changed pause.Signal // is notified when a service has come, gone or got other settings; may be nil
 
@@ -63,7 +64,7 @@ type serviceInfo struct {
 	Memory string       `json:"memory,omitempty"` // the name of its gate in the memory of the waves; empty: its directory
 	Lock   string       `json:"lock,omitempty"`   // the prefix of its restart lock
 
-	End serviceEnd `json:"end,omitzero"` // zero: it runs
+	End stopPoint `json:"end,omitzero"` // zero: it runs
 }
 
 // service is one of them, as its last report described it.
@@ -89,6 +90,7 @@ type service struct {
 func newServices(waves *waves, file string, log *slog.Logger) (*services, error) {
 	s := &services{waves: waves, log: log, taken: func() []string { return nil }, list: map[string]*service{}, answered: make(chan struct{})}
 	s.hostNames = func() []string { return nil }
+	s.seen = func(string, *apiv1.Mirror) {}
 	s.isDenied = func(prefix string) bool { return !waves.Store.Policy().MayReadPath(waves.Store.Self(), prefix) }
 	s.held = heldFiles{log: log}
 	if file != "" {
@@ -152,6 +154,33 @@ func (s *services) ended(id string) {
 			delete(s.list, id)
 		}
 	}
+}
+
+// endAt judges by the last report. That may be a second old, so work in progress does not count against the service.
+func (one *service) endAt(now time.Time) stopPoint {
+	if one.status == nil { // it ran when the agent stopped
+		return stopPoint{Time: now}
+	}
+	followed := one.word() == mirror.StateOK || one.word() == mirror.StateSyncing
+	return stopPoint{Time: now, FilesBehind: !followed || one.status.GetWaits() != "", Refused: one.failsInPlace()}
+}
+
+// endSilent ends the processes that have not reported for too long, and saves all ends.
+func (s *services) endSilent(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, one := range s.list {
+		kept := reportKept
+		if one.removed && !one.reportsHeld() { // that process is meant to run, and may be as slow as any other
+			kept = removedKept
+		}
+		if one.gone.IsZero() && now.Sub(one.seen) > kept {
+			s.ended(id)
+			one.gone = one.seen // it hangs since then
+			one.End.Time = one.seen
+		}
+	}
+	s.save()
 }
 
 // markRemoved notes that the unit of a directory was removed. Its process still counts as running if it ended between two reports. It

@@ -2,14 +2,12 @@ package mirrors
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/sys/pause"
-	"syncagent/sync/mirror"
 )
 
 // commandWait is how long a process may take for a command.
@@ -84,25 +82,4 @@ func (s *commandSlot) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.Mi
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-}
-
-// runningService is a service that takes commands, as its last report described it.
-type runningService struct {
-	*commandSlot
-	last state
-	mode string
-	uses []string // of a template
-}
-
-func (r runningService) direction() string { return r.mode }
-
-func (r runningService) sources() []string {
-	if r.mode == api.ModeTemplate {
-		return r.uses
-	}
-	return []string{r.last.source()}
-}
-
-func (r runningService) waiting() []mirror.Planned {
-	return slices.Concat(r.last.waiting, r.last.refused)
 }

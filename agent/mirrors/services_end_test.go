@@ -26,15 +26,15 @@ func TestEndOfServiceOutlastsRestart(t *testing.T) {
 	for _, word := range []string{"held", "ok"} {
 		r := report("/srv/files", "pull")
 		r.Mirror.State = word
-		if _, _, err := s.take(r); err != nil || len(s.stopped()) > 0 {
-			t.Fatalf("%s: while it runs: %v, %v", word, s.stopped(), err)
+		if _, _, err := s.take(r); err != nil || len(setOf(s).Stopped()) > 0 {
+			t.Fatalf("%s: while it runs: %v, %v", word, setOf(s).Stopped(), err)
 		}
 		s.endSilent(time.Now().Add(2 * reportKept))
-		before := s.stopped()
+		before := setOf(s).Stopped()
 		if len(before) != 1 || before[0].GetFilesBehind() != (word == "held") {
 			t.Fatalf("%s: stopped are %v", word, before)
 		}
-		if after := load().stopped(); len(after) != 1 || !proto.Equal(after[0], before[0]) {
+		if after := setOf(load()).Stopped(); len(after) != 1 || !proto.Equal(after[0], before[0]) {
 			t.Errorf("%s: after a restart %v, want %v", word, after, before)
 		}
 	}

@@ -8,6 +8,13 @@ import (
 // serviceName matches the names that services can have. They are no paths, so metrics and the status page show them to everybody.
 var serviceName = lazyregexp.New(`^[\w.:-]{1,100}$`)
 
+// refreshNames is rename for a caller that does not hold mu. A reload or the end of a service may have changed who claims a name.
+func (s *services) refreshNames() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rename()
+}
+
 // rename gives each service the first of its names that nothing else on this host claims. Alarms, metrics and commands tell mirrors
 // apart by name alone. The caller holds mu.
 func (s *services) rename() {

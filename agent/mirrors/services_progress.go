@@ -4,15 +4,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 )
 
@@ -34,6 +31,22 @@ type mirrorAnswer struct {
 	at      time.Time
 }
 
+// selection returns a test for the paths that the files of the service show now.
+func (one *service) selection() func(path string) bool {
+	if one.Mode == api.ModeTemplate {
+		return below(one.Uses)
+	}
+	prefix := one.Prefix
+	f, err := mirror.NewFilter(one.Include, one.Exclude, prefix, one.Dir)
+	return func(path string) bool {
+		return record.Covers(prefix, path) && (err != nil || f.Takes(record.Relative(prefix, path)))
+	}
+}
+
+// singleValue returns the path of the only value that the service mirrors; empty: it may have others. The mirror of a single file reports
+// the prefix above its value, and includes one name. It must not answer for the other values there.
+func (s *serviceInfo) singleValue() string { return onlyValue(s.Mode, s.Prefix, s.Include) }
+
 // takes reports whether the files of the service show a path.
 func (one *service) takes(path string) bool { return one.selection()(path) }
 
@@ -48,46 +61,6 @@ func (one *service) hasAnswered(p progress.PathVersion) bool {
 	return answered && (a.version == p.Version.String() || !a.file.mirrored)
 }
 
-// file returns what is known of the service and a version. Until it has answered, the file counts as missing.
-func (one *service) file(p progress.PathVersion) fileState {
-	switch {
-	case !one.gone.IsZero() && one.takes(p.Path):
-		return notFollowing(one.status.GetLastError())
-	case !one.gone.IsZero(), !one.mayShow(p.Path):
-		return fileState{}
-	case one.hasAnswered(p):
-		return one.answers[p.Path].file
-	}
-	return fileState{mirrored: true, Missing: true}
-}
-
-// files returns file of all services, for a wait or a rollout. One that is about to come is not there yet, and has no fault.
-//
-// Two kinds of service may turn out to have no such file: one that may still report, and one that is slow to answer about a path outside
-// its last report. They count only if isAwaited says so.
-func (s *services) files(p progress.PathVersion, isAwaited func() bool) (all []namedFile) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, one := range s.list {
-		f := one.file(p)
-		if f.mirrored && !one.hasAnswered(p) && !one.takes(p.Path) && !isAwaited() {
-			f = fileState{}
-		}
-		behind := !f.mirrored || !one.gone.IsZero() // it notices a new group only some seconds after the agent
-		followerComes := behind && one.followsGroups() && s.isOfOwnGroup(p.Path)
-		if followerComes || (f.mirrored && one.mayStillReport() && isAwaited()) {
-			f = fileState{mirrored: true, Missing: true}
-		}
-		mode := one.status.GetMode()
-		all = append(all, namedFile{
-			fileState: f, name: one.shownAs, scope: one.scope(), rollouts: one.Rollouts, gate: one.gate.snapshot(),
-			rendered: mode == api.ModeTemplate, publishes: mode == string(mirror.ModePush),
-			presumed: one.Mode == api.ModeTemplate && !record.AnyCovers(one.Uses, p.Path),
-		})
-	}
-	return all
-}
-
 // mayStillReport reports whether the service does not run, but is expected back: after a restart of its host or agent, or from a trial.
 func (one *service) mayStillReport() bool {
 	return (one.returns && time.Since(one.gone) < startGrace) || one.isStoppedForTrial()
@@ -99,17 +72,6 @@ func (one *service) followsGroups() bool {
 	return one.Prefix == api.ServicesPrefix && one.Name == api.FollowerName && expected
 }
 
-// isOfOwnGroup reports whether a path has the services of a group that this host is in.
-func (s *services) isOfOwnGroup(path string) bool {
-	group, below := strings.CutPrefix(path, api.ServicesPrefix+"/")
-	rights := s.waves.Store.Policy()
-	if !below || rights == nil {
-		return false
-	}
-	self := rights.Alias(s.waves.Store.Self())
-	return slices.ContainsFunc(rights.File().Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, self) })
-}
-
 // questionsNow returns the questions that the service has not got yet, and forgets them. The newest version is first: if its change
 // passes while the service answers, the older ones do not seem to have failed in spite of it.
 func (one *service) questionsNow() []*apiv1.MirrorQuestion {
@@ -119,24 +81,10 @@ func (one *service) questionsNow() []*apiv1.MirrorQuestion {
 	})
 }
 
-// ask has the mirrors say how far they are with versions of paths, and returns when they have. A mirror that is slower has
-// answered when it is asked again.
-func (s *services) ask(list []progress.PathVersion, awaited bool) {
-	since, asked := time.Now(), false
-	deleted := sync.OnceValue(func() map[string]bool { return deletesOf(s.waves.Store, list) })
-	s.mu.Lock()
-	for _, one := range s.list {
-		for _, p := range list {
-			if one.gone.IsZero() && one.mayShow(p.Path) && len(one.questions) < maxQuestions {
-				one.questions[p.Path] = &apiv1.MirrorQuestion{Path: p.Path, Version: p.Version.String(), Awaited: awaited, Deleted: one.Mode == api.ModeTemplate && deleted()[p.Path]}
-				asked = true
-				pause.Wake(one.wake)
-			}
-		}
-	}
-	s.mu.Unlock()
+// awaitAnswers returns when all services have answered about some versions since a time, or after answerWait.
+func (s *services) awaitAnswers(list []progress.PathVersion, since time.Time) {
 	late := time.After(answerWait)
-	for asked {
+	for {
 		s.mu.Lock()
 		next, answered := s.answered, s.allAnswered(list, since)
 		s.mu.Unlock()

@@ -29,14 +29,14 @@ func TestStoppedServiceAnswersOnlyForItsValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.endSilent(time.Now().Add(2 * reportKept))
-		if got := s.stopped(); len(got) != 1 || got[0].GetPrefix() != c.want {
+		if got := setOf(s).Stopped(); len(got) != 1 || got[0].GetPrefix() != c.want {
 			t.Errorf("%+v: stopped are %v", c, got)
 		}
 
-		b, gone := newKeeperBench(t), s.states(nil)[0]
+		b, gone := newKeeperBench(t), setOf(s).states()[0]
 		earlier := gone // as an earlier release has recorded it
 		earlier.guarded = true
-		earlier.uses = r.GetUses()
+		earlier.value = ""
 		b.looks(1, earlier)
 		b.looks(1, gone)
 		if got := slices.Collect(maps.Keys(b.shownAt)); !slices.Equal(got, []string{c.want}) {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"syncagent/agent/alarm"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/staging"
 	"syncagent/internal/progress"
@@ -113,6 +114,7 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 		o.Log.Warn("the services that kept files of this host are not known any more", "error", err)
 	}
 	s.services.hostNames = s.hostNames
+	s.services.seen = func(key string, status *apiv1.Mirror) { s.pauses.see(key, status, o.Store.AgentTime()) }
 	s.services.taken, s.services.changed = s.titles, s.waves.locks.MirrorsChanged
 	s.now, err = s.build(c)
 	if err == nil {
@@ -222,7 +224,7 @@ func (s *Set) Run(ctx context.Context) error {
 	}{
 		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {retryInterval, s.lookForEnvFiles}, {dropInterval, s.dropReplaced},
-		{dropInterval, s.sharePrefixes}, {dropInterval, func() { s.conflicts.expire(ctx) }},
+		{dropInterval, s.sharePrefixes}, {dropInterval, s.forgetPauses}, {dropInterval, func() { s.conflicts.expire(ctx) }},
 		{alarmInterval, func() { s.silence.hearFar(ctx) }}, {alarmInterval, func() { s.silence.count(ctx, s.listsExpiring) }},
 	} {
 		all.Go(func() error {
@@ -241,7 +243,10 @@ func (s *Set) runGroups(ctx context.Context) error {
 	r := runner{all: all, prepare: s.prepare, disk: &s.disk, running: map[*Mirror]run{}}
 	for more := true; more; more = s.replaced.Wait(ctx) {
 		g := s.last()
-		s.pauses.note(s.current(), g, s.o.Store.AgentTime())
+		for _, one := range append(s.current().listed(), g.listed()...) { // before a mirror that is to be paused stops
+			now := one.state()
+			s.pauses.see(now.key, now.status, s.o.Store.AgentTime())
+		}
 		r.stopOthers(g)
 		s.mu.Lock()
 		s.endedRuns += runsOf(s.now.without(g))
@@ -250,11 +255,15 @@ func (s *Set) runGroups(ctx context.Context) error {
 			s.next = nil
 		}
 		s.mu.Unlock()
+		s.forgetPauses()
 		s.waves.locks.MirrorsChanged.Notify()
 		r.start(ctx, g)
 	}
 	return all.Wait()
 }
+
+// forgetPauses drops the progress of mirrors that the host no longer has.
+func (s *Set) forgetPauses() { s.pauses.keepOnly(s.outlines()) }
 
 // dropReplaced removes replaced files after a month. A mirror that is no longer configured cannot remove its own. It does not
 // run at the start, when a mirror may still need an old backup to finish its trial.

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/agent/api"
 	"syncagent/internal/record"
 )
 
@@ -78,15 +77,8 @@ func (s *silence) count(ctx context.Context, needed func() bool) {
 // listsExpiring reports whether a template of this host lists values with a TTL.
 func (s *Set) listsExpiring() bool {
 	var uses []string
-	for _, one := range s.current().list {
-		if one.template != nil {
-			uses = append(uses, one.template.UsedPaths()...)
-		}
-	}
-	for _, one := range s.services.states(nil) {
-		if one.status.GetMode() == api.ModeTemplate {
-			uses = append(uses, one.uses...)
-		}
+	for _, one := range s.outlines() {
+		uses = append(uses, one.uses...)
 	}
 	return len(uses) > 0 && s.o.Store.HasExpiringBelow(uses)
 }

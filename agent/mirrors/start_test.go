@@ -45,7 +45,7 @@ func TestServiceThatHangsAtItsStart(t *testing.T) {
 				for range d / time.Second {
 					time.Sleep(time.Second)
 					agent.endSilent(time.Now())
-					list := agent.states(nil)
+					list := setOf(agent).states()
 					found, most = alarmsOf(list, nil, time.Now()), max(most, len(list))
 				}
 				return found, most

@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/filter"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -45,19 +46,18 @@ type state struct {
 	paces     []wave.Pace // of the waiting change; see Setup.Paces
 	lacksLock bool        // see lockGate.lacks; only in the states for a gate
 
-	// The agent adds these.
-	key   string      // tells it from others whose directories have the same name; empty: its directory does
-	gate  *gateState  // nil: its changes do not wait for other hosts
-	gone  time.Time   // since when its service does not run; zero: it runs
+	// The list of the host adds these, see listed.
+	key              string     // see outline.key
+	include, exclude []string   // its patterns
+	uses             []string   // the paths and prefixes that its template reads
+	value            string     // see source
+	guarded          bool       // see Mirror.guarded; a service does not say
+	gate             *gateState // nil: its changes do not wait for other hosts
+	gone             time.Time  // since when its service does not run; zero: it runs
+	expected         bool       // with gone: see service.mayStillReport
+	stoppedForTrial  bool       // with expected: see service.isStoppedForTrial
+
 	files []fileState // for each path that the caller has asked about
-
-	include, exclude []string // its patterns
-	expected         bool     // with gone: see service.mayStillReport
-	stoppedForTrial  bool     // with expected: see service.isStoppedForTrial
-
-	// And these for its keeper.
-	guarded bool     // see Mirror.guarded; false: not known
-	uses    []string // the paths and prefixes that its template reads, or the value of a single file
 }
 
 // changes are the values that the files of a mirror lack.
@@ -76,6 +76,8 @@ type fileState struct {
 
 	// inOldText is the version in the file of a template that lacks the latest text, as live returns it; empty: not known.
 	inOldText string
+	// unanswered says that a service has yet to answer. The file counts as missing until then.
+	unanswered bool
 }
 
 // live returns the version of the path that the file has, as in apiv1.FileUse.
@@ -217,45 +219,15 @@ func triggerFailure(path, why string) string {
 	return "the command after a change of " + path + ": " + why
 }
 
-// states returns those of all mirrors of the host: first those of the configuration, then the services.
-func (s *Set) states() (all []state) {
-	for _, one := range s.current().list {
-		all = append(all, one.state())
-	}
-	return append(all, s.services.states(nil)...)
-}
-
-// alike returns the states of the mirrors that have certain waves and follow the store, with the memories of their gates and their files
-// for some versions. Without any, they have their changes. It waits for services for a quarter of a second at most.
-func (s *Set) alike(steps []string, of []progress.PathVersion) []state {
-	s.services.ask(of, false)
-	all, deleted := s.services.states(of), deletesOf(s.o.Store, of)
-	for _, one := range s.current().list {
-		if one.gate == nil {
-			continue
-		}
-		var files []fileState
-		for _, p := range of {
-			files = append(files, one.file(p.Path, p.Version, !deleted[p.Path]))
-		}
-		now := one.state()
-		now.files = files
-		if len(of) == 0 {
-			now.changes = one.changes(one.Waiting(), nil)
-			now.include, now.exclude = one.Patterns()
-		}
-		if len(of) == 0 && one.template != nil {
-			now.uses = one.template.UsedPaths()
-		}
-		all = append(all, now)
-	}
-	all = slices.DeleteFunc(all, func(one state) bool { return !one.hasWaves(steps) })
-	for _, one := range all {
-		s.waves.memory.complete(one.gate)
-	}
-	return all
-}
-
 func (s *state) hasWaves(steps []string) bool {
 	return s.gate != nil && slices.Equal(s.gate.Steps, steps) && s.status.GetMode() != string(mirror.ModePush)
+}
+
+// onlyValue returns the path of the one value that the patterns of a mirror include; empty: it may have others.
+func onlyValue(mode, prefix string, include []string) string {
+	name := filter.OnlyName(include)
+	if name == "" || mode == api.ModeTemplate {
+		return ""
+	}
+	return record.Join(prefix, name)
 }

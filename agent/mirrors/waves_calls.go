@@ -94,12 +94,8 @@ func (s *Set) wakeHeld(by wave.ID) {
 
 // wakeGates has the gates look again that wait with a change and are concerned. It holds the mu of a gate while it asks.
 func (s *Set) wakeGates(concerned func(*waveGate) bool) {
-	gates := s.services.gates()
-	for _, one := range s.current().list {
-		gates = append(gates, one.gate)
-	}
-	for _, g := range gates {
-		if g != nil {
+	for _, one := range s.outlines() {
+		if g := one.gate; g != nil {
 			g.wakeIf(concerned)
 			g.aside.wakeIf(concerned)
 		}

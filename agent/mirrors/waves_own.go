@@ -7,11 +7,9 @@ import (
 	"slices"
 	"strconv"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
-	"syncagent/internal/filter"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
@@ -29,14 +27,8 @@ import (
 // No path of one host reaches the other. If the part of web2 has been replaced or repaired since, its pass only ends its refusal: it has
 // never run the write as it was.
 
-// source returns the part of the store that a mirror follows: its prefix, or the path of its single value.
-func (s *state) source() string {
-	name := filter.OnlyName(s.include)
-	if name == "" || s.status.GetMode() == api.ModeTemplate {
-		return s.status.GetPrefix()
-	}
-	return record.Join(s.status.GetPrefix(), name)
-}
+// source returns the part of the store by which other hosts know the mirror: the path of a service's single value, or else the prefix.
+func (s *state) source() string { return cmp.Or(s.value, s.status.GetPrefix()) }
 
 // counterparts returns the prefixes that are to another host what a prefix is to this one. It leaves out those that the host may not read.
 func (n *waveNetwork) counterparts(prefix string, host record.PublicKey) []string {

@@ -71,7 +71,7 @@ func (g *waveGate) note(s *state) {
 	g.noteRepairWithoutTurn(s)
 	g.noteRepairInPlace(s)
 	g.setMirror(*s)
-	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands, definition: s.definition, include: s.include})
+	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands, definition: s.definition, value: s.value})
 	g.setLock(s.lockState())
 
 	// A mirror in the state held may list its first files as refused, although no command of its own has refused them.

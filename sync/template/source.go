@@ -415,8 +415,9 @@ func (s *Source) Values() (used map[string]record.Version, file record.Version) 
 	return maps.Clone(last.Used.versions), last.file.Version
 }
 
-// UsedPaths returns the paths and prefixes that the last text depends on, in ascending order. Below them, all may count.
-func (s *Source) UsedPaths() []string { return slices.Clone(s.latest().paths) }
+// UsedPaths returns the paths and prefixes that the last text depends on, in ascending order. Below them, all may count. The caller must
+// not change the list.
+func (s *Source) UsedPaths() []string { return slices.Clip(s.latest().paths) }
 
 // Render returns the present text, or why there is none.
 func (s *Source) Render(ctx context.Context) ([]byte, error) {

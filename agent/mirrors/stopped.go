@@ -1,0 +1,43 @@
+package mirrors
+
+import (
+	"cmp"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// stopPoint is how far a service or a paused mirror had come when it stopped. Its alarm cannot say that: it comes later, and
+// anew with each start of the agent.
+type stopPoint struct {
+	Time        time.Time `json:"time"`
+	FilesBehind bool      `json:"files_behind,omitempty"`
+	Refused     bool      `json:"refused,omitempty"`
+}
+
+func (end stopPoint) message(prefix string) *apiv1.StoppedMirror {
+	return &apiv1.StoppedMirror{Prefix: prefix, Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused}
+}
+
+// maxStoppedUses is how many paths a report names for a stopped template. One that uses more counts for all values.
+const maxStoppedUses = 8
+
+// Stopped implements fleet.Mirrors.
+func (s *Set) Stopped() (all []*apiv1.StoppedMirror) {
+	for _, one := range s.outlines() {
+		switch {
+		case one.paused: // other hosts match this with its alarm by the prefix
+			all = append(all, s.pauses.of(&one).message(one.prefix))
+		case !one.isGone():
+		case len(one.uses) == 0, len(one.uses) > maxStoppedUses:
+			all = append(all, one.end.message(cmp.Or(one.value, one.scope())))
+		default:
+			for _, prefix := range one.uses {
+				all = append(all, one.end.message(prefix))
+			}
+		}
+	}
+	return all
+}
