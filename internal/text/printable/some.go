@@ -15,3 +15,14 @@ func Some(all []string) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxNamed], ", "), len(all)-maxNamed)
 }
+
+// maxListed bounds the lines that one warning lists.
+const maxListed = 50
+
+// Listed returns a message with lines of a policy, or names of hosts, below it.
+func Listed(what string, lines []string) string {
+	if len(lines) > maxListed {
+		lines = append(lines[:maxListed:maxListed], fmt.Sprintf("and %d more: `syncagent acl show SERIAL` prints a policy", len(lines)-maxListed))
+	}
+	return what + ":\n  " + strings.Join(lines, "\n  ")
+}

@@ -8,6 +8,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/inforce"
+	"syncagent/internal/text/printable"
 )
 
 // Policy is the policy in force on the agent, with what the agent decides by it.
@@ -38,13 +39,5 @@ func NeedsRead(err error, prefix string) error {
 	return e.WithHint("%s", strings.TrimSpace(rule+"\n"+e.Hint))
 }
 
-// maxListed bounds the lines that one warning lists.
-const maxListed = 50
-
 // Listed returns a message with lines of a policy, or names of hosts, below it.
-func Listed(what string, lines []string) string {
-	if len(lines) > maxListed {
-		lines = append(lines[:maxListed:maxListed], fmt.Sprintf("and %d more: `syncagent acl show SERIAL` prints a policy", len(lines)-maxListed))
-	}
-	return what + ":\n  " + strings.Join(lines, "\n  ")
-}
+func Listed(what string, lines []string) string { return printable.Listed(what, lines) }

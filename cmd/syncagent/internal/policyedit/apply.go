@@ -9,8 +9,8 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/signing"
+	"syncagent/internal/edition"
 	"syncagent/internal/record"
 )
 

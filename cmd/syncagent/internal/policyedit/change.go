@@ -11,7 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
+	"syncagent/internal/edition"
 	"syncagent/internal/record"
 )
 

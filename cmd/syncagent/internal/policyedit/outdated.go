@@ -11,7 +11,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
+	"syncagent/internal/edition"
 )
 
 // refuseOutdated fails if a written file would undo changes that it has not seen. Next is its completed text.

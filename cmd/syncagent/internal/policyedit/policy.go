@@ -12,8 +12,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/signing"
+	"syncagent/internal/edition"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )

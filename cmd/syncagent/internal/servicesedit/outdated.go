@@ -9,7 +9,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
+	"syncagent/internal/edition"
 	"syncagent/internal/text/lazyregexp"
 )
 

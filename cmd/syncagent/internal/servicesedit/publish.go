@@ -10,10 +10,10 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/edition"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/edition"
 	"syncagent/internal/record"
 )
 
