@@ -144,7 +144,7 @@ func TestRemoteMirrorRemembersDeletesBetweenRuns(t *testing.T) {
 	r := newRemoteReader(t)
 	r.once("pull", r.ahead, r.behind)
 	r.ahead.remove("/certs/b")
-	_, err := r.mirror("pull", r.ahead, r.behind).Preview(t.Context())
+	_, _, err := r.mirror("pull", r.ahead, r.behind).Preview(t.Context())
 	if saved, _ := filepath.Glob(filepath.Join(r.setup.StateDir, "*.deletes")); err != nil || len(saved) > 0 {
 		t.Errorf("a preview has saved %q, %v", saved, err)
 	}

@@ -208,7 +208,7 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	r = &apiv1.MirrorResult{Id: c.GetId()}
 	switch {
 	case c.GetListHeld() && one.template == nil: // the file of a template is no path of the store
-		r.Held = one.Held()
+		r.Held = one.Held(mirror.HoldRemovals)
 	case c.GetListHolds():
 		r.Holds = one.holds()
 	case c.GetCopies() != nil:
@@ -216,23 +216,24 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 	case c.GetConfirm() && one.template != nil && len(one.template.Kept()) > 0: // that backends are gone says nothing for a stopped change
 		r.Released = int64(one.template.Release())
 	case c.GetConfirm() && one.holdsOnlyModes():
-		r.Changes = int64(one.CloseFiles())
+		r.Changes = int64(one.Confirm(mirror.HoldTooOpen))
 	case c.GetConfirm():
-		r.Changes = int64(one.SkipWithoutRoom())
+		r.Changes = int64(one.Confirm(mirror.HoldNoRoom))
 		if r.GetChanges() > 0 { // that says nothing for a change which a check or another host has refused
 			break
 		}
-		change := append(one.Waiting(), one.Refused()...)
+		now := one.Snapshot()
+		change := append(now.Waiting(), now.Refused()...)
 		if one.template != nil && one.template.Accept() {
 			r.Removals = 1
 		} else {
-			r.Removals = int64(one.Mirror.Confirm())
+			r.Removals = int64(one.Confirm(mirror.HoldRemovals))
 		}
 		// After the removals: a pass may begin at once, and beside a forced file the check would refuse them.
 		if !c.GetSkipLock() || !one.waitsOnlyForLock() { // else its gate lets it through after the skip, to its check
-			one.Decide(change, mirror.Turn{Take: true, Confirmed: true})
+			one.ConfirmChange(change)
 		}
-		r.Changes = int64(len(change) + one.UndoEdits())
+		r.Changes = int64(len(change) + one.Confirm(mirror.HoldEdits))
 		if c.GetSkipLock() && one.lock != nil && (r.GetChanges()+r.GetRemovals() > 0 || one.lockWait() != "") {
 			one.lock.Skip()
 			one.SkipCheck()

@@ -29,7 +29,7 @@ func (one *Mirror) copies(q *apiv1.MirrorCopiesQuestion) (*apiv1.MirrorCopies, e
 		return nil, api.Errorf(api.CodePrecondition, "it has not been able to start")
 	}
 	found, answered := one.search.Call(func() (r searchResult) {
-		r.Copies, r.err = one.CopiesBelow(wanted, above)
+		r.Copies, r.err = one.Copies(wanted, above)
 		return r
 	})
 	if !answered {

@@ -277,7 +277,7 @@ const leastHistory = 7 * 24 * time.Hour
 func (one *Mirror) warnWhileUnkept(ctx context.Context) {
 	warned := false
 	for one.guarded && pause.ForBeat(ctx, overdueInterval) {
-		refused := one.valuesOf(one.Refused())
+		refused := one.valuesOf(one.Snapshot().Refused())
 		if len(refused) > 0 && !warned {
 			first := time.Now()
 			for _, p := range refused {

@@ -23,9 +23,9 @@ func (g *group) listed() []listed {
 
 func (l local) outline() outline {
 	one := l.one
-	status := one.Mirror.Status()
+	now := one.Snapshot()
 	o := outline{
-		name: one.title, dir: status.Dir, journal: one.Identity().Journal, mode: one.mode, prefix: status.Prefix,
+		name: one.title, dir: now.Status.Dir, journal: now.Identity.Journal, mode: one.mode, prefix: now.Status.Prefix,
 		rollouts: takesRollouts(one.mode), gate: one.gate, paused: one.paused, stalled: one.stalled() != "",
 	}
 	if one.single {
@@ -47,8 +47,10 @@ func (l local) outline() outline {
 func (l local) state() state { return l.complete(l.one.state()) }
 
 func (l local) stateWithChanges() state {
-	now := l.state()
-	now.changes = l.one.changes(l.one.Waiting(), nil)
+	at := l.one.Snapshot()
+	now := l.complete(l.one.stateAt(at))
+	now.changes = l.one.changesAt(at)
+	now.aside, now.good = nil, l.one.lastGood()
 	return now
 }
 

@@ -53,7 +53,7 @@ type gated struct {
 func (g gated) isDue() bool { return len(g.change) > 0 && (g.turn.Take || g.needsLock) }
 
 // pass hands the decisions of both gates to the mirror. It keeps a change back whose lock has gone since the gate has looked.
-func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned) {
+func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned, retry bool) {
 	l.due = main.isDue() || aside.isDue() || len(main.released)+len(aside.released) > 0
 	if l.lacks(main.change, aside.change) {
 		for _, g := range []*gated{&main, &aside} {
@@ -64,11 +64,12 @@ func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned) {
 		}
 	}
 	l.one.onlyLock.Store(main.isDue() || (l.one.lockOnly && !main.turn.Held))
-	l.one.Decide(main.change, main.turn)
-	l.one.Release(main.released)
-	l.one.LiftHolds(lifted)
-	l.one.DecideAside(aside.change, aside.turn)
-	l.one.ReleaseAside(aside.released)
+	l.one.Decide(mirror.Decision{
+		Change: mirror.Ruling{About: main.change, Turn: main.turn, Released: main.released},
+		Aside:  mirror.Ruling{About: aside.change, Turn: aside.turn, Released: aside.released},
+		Lifted: lifted,
+		Retry:  retry,
+	})
 }
 
 // waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
@@ -93,7 +94,7 @@ func (one *Mirror) runsCommandFor(paths []string) bool {
 
 // waitsOnlyForLock reports whether a change waits, and lacks nothing but a lock.
 func (one *Mirror) waitsOnlyForLock() bool {
-	return one.onlyLock.Load() && len(one.Waiting()) > 0 && (one.lockOnly || one.lockWait() != "")
+	return one.onlyLock.Load() && len(one.Snapshot().Waiting()) > 0 && (one.lockOnly || one.lockWait() != "")
 }
 
 // lockWait says why the mirror waits for a lock, or for its check under the lock, and how to skip that; empty: it does not wait.

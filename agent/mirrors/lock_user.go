@@ -19,7 +19,7 @@ func (one *Mirror) runLock(ctx context.Context) {
 	}
 	one.ownLock.Run(ctx, hostlock.UserOptions{
 		Dir:     func() string { return one.Status().Dir },
-		Journal: func() string { return one.Identity().Journal },
+		Journal: func() string { return one.Snapshot().Identity.Journal },
 		Use:     one.LockUse,
 		Purpose: one.lockPurpose,
 		Ask:     one.askLock,
@@ -33,7 +33,7 @@ func (one *Mirror) lockPurpose() *apiv1.LockPurpose {
 	if !one.runs() || state == mirror.StateHalted || state == mirror.StateFailing {
 		return nil
 	}
-	change := one.LockedChange()
+	change := one.Snapshot().Locked()
 	sortNewestFirst(change)
 	return &apiv1.LockPurpose{Values: waitingValues(remembered(change)), Probes: one.times.probe > 0}
 }

@@ -148,7 +148,7 @@ func New(mc *config.MirrorConfig, src mirror.Source, s Setup) (*Mirror, error) {
 	if plain, ok := src.(Source); ok {
 		plain = source.WithLog(plain, s.Log)
 		if mc.Mode != string(mirror.ModePush) {
-			isPreview := func() bool { return one.Identity() == mirror.Identity{} } // only Run and Once open the journal
+			isPreview := func() bool { return one.Snapshot().Identity == mirror.Identity{} } // only Run and Once open the journal
 			plain = source.WithFailover(plain, source.FailoverOptions{StateDir: s.StateDir, Target: one.target, Log: s.Log, IsPreview: isPreview})
 		}
 		src = plain
@@ -255,8 +255,10 @@ func takesRollouts(mode string) bool {
 const statePaused = mirror.State(fleet.MirrorPaused)
 
 // Status returns the status of the mirror, also if it does not run.
-func (one *Mirror) Status() mirror.Status {
-	s := one.Mirror.Status()
+func (one *Mirror) Status() mirror.Status { return one.complete(one.Mirror.Status()) }
+
+// complete adds to a status what package mirror cannot know.
+func (one *Mirror) complete(s mirror.Status) mirror.Status {
 	if one.single { // the agent tells mirrors apart by this
 		s.Dir = one.target
 	}
@@ -305,8 +307,8 @@ func describeStopped(paths []string) string {
 	return fmt.Sprintf("%s and %d more values are stopped", paths[0], len(paths)-1)
 }
 
-// Filled is that of mirror.Mirror. Nobody has to wait for the files of a paused mirror.
-func (one *Mirror) Filled() bool { return one.paused || one.Mirror.Filled() }
+// Filled returns mirror.Snapshot.Filled. Nobody has to wait for the files of a paused mirror.
+func (one *Mirror) Filled() bool { return one.paused || one.Snapshot().Filled }
 
 // runs reports whether a mirror of the configuration is started.
 func (one *Mirror) runs() bool { return !one.paused && !one.hung && one.closed == "" }

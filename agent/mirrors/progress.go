@@ -108,7 +108,7 @@ func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 
 // file returns how far the mirror is with a version of a path. If visible is false, that version is a delete.
 func (one *Mirror) file(path string, v record.Version, visible bool) (f fileState) {
-	if one.Undecided() && one.runs() { // the mirror of that value is not there yet
+	if one.Snapshot().Undecided && one.runs() { // the mirror of that value is not there yet
 		if status := one.Status(); status.Prefix == path && status.Files == 0 {
 			return fileState{mirrored: true}
 		}
@@ -161,7 +161,7 @@ func notFollowing(why string) fileState {
 // isDirectoryAt reports whether the mirror keeps a directory where the value of path would be its file.
 func (one *Mirror) isDirectoryAt(path string) bool {
 	include, _ := one.Patterns() // a single file has one too
-	return path == one.prefix && len(include) == 0 && one.mode != string(mirror.ModePush) && !one.Undecided()
+	return path == one.prefix && len(include) == 0 && one.mode != string(mirror.ModePush) && !one.Snapshot().Undecided
 }
 
 // valueAtDirectory returns the state of a value that is the prefix of a directory. It can have no file, so only its delete passes.
@@ -181,7 +181,7 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	case s.MadeOf == nil: // the journal has no values unless the mirror can hold changes back
 		s.SameText = !one.template.Altered(path)
 	case s.MadeOf[path] == used: // the file has this value, whatever becomes of a later text
-		text, s = s.Version, one.WithVerdictOn(path, s)
+		text, s = s.Version, one.Text().WithVerdictOn(path, s)
 	default:
 		s.SameText = true
 	}
@@ -199,15 +199,15 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 		s.Fault, s.Kind, s.Next = outOfDate, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = ""
-	case !s.FaultOf.IsZero() && !one.HasPlanned(path, used): // of the same text, before this value came
+	case !s.FaultOf.IsZero() && !one.Text().HasPlanned(path, used): // of the same text, before this value came
 		s.Fault = ""
 	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
 		s.Fault = outOfDate
 	}
 	if s.Missing && !behind {
-		s = one.WithRefusalOf(path, used, outOfDate, s)
+		s = one.Text().WithRefusalOf(path, used, outOfDate, s)
 	}
-	s = one.WithAside(path, s)
+	s = one.Text().WithAside(path, s)
 	s.Version, s.FaultOf = used, record.Version{}
 	return s, mirrored
 }

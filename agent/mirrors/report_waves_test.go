@@ -154,7 +154,7 @@ func TestG14_WavesWithoutTheRightStillRemoveExpiredValues(t *testing.T) {
 				if name == "service" {
 					s.run("1", "all")
 				} else {
-					_, previewed := s.single().Preview(t.Context())
+					_, _, previewed := s.single().Preview(t.Context())
 					for _, err := range []error{previewed, s.single().Once(t.Context())} {
 						if kv.CodeOf(err) != api.CodeDenied || !strings.Contains(err.Error(), "the right `control`") {
 							t.Errorf("it does not name the right: %v", err)

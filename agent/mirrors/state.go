@@ -42,7 +42,7 @@ type state struct {
 	commandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	changed      time.Time     // when it last changed a file; zero: not since it started
 
-	changes               // see Mirror.changes
+	changes               // see Mirror.changesAt
 	paces     []wave.Pace // of the waiting change; see Setup.Paces
 	lacksLock bool        // see lockGate.lacks; only in the states for a gate
 
@@ -112,8 +112,11 @@ func scopeOf(mode, prefix string) string {
 }
 
 // state returns that of the mirror, without its changes. It waits neither for the directory nor for the journal.
-func (one *Mirror) state() state {
-	status := one.Status()
+func (one *Mirror) state() state { return one.stateAt(one.Snapshot()) }
+
+// stateAt is state for a snapshot that the caller has taken.
+func (one *Mirror) stateAt(now mirror.Snapshot) state {
+	status := one.complete(now.Status)
 	s := state{
 		status: mirrorStatus(one.title, one.mode, status), triggers: triggerStatus(one.triggers), faults: one.faults(status),
 		triesWith: one.waveSettings().Tests, commands: one.Commanded(), commandsTake: one.times.commands, changed: status.LastChange,
@@ -126,7 +129,7 @@ func (one *Mirror) state() state {
 	if one.ownLock != nil {
 		s.status.RestartLock = one.ownLock.Prefix()
 	}
-	s.last, s.unsettled = one.Verdicts()
+	s.last, s.unsettled = now.Last, now.Unsettled
 	s.status.Verdict = verdictMessage(progress.Overall(s.unsettled), time.Time{})
 	if s.last.Result == progress.ResultUnknown { // it has not read its journal yet
 		s.status.Verdict = &apiv1.Verdict{}
@@ -144,19 +147,6 @@ func (one *Mirror) state() state {
 	}
 	s.addGate(one.gate)
 	return s
-}
-
-// stateAndWaiting returns the state of the mirror, and the changes that waited at its two gates at that moment. If the first pass ended
-// between the two readings, a mirror would seem to have compared its files and to lack nothing, which ends its claims.
-func (one *Mirror) stateAndWaiting() (now state, change, aside []mirror.Planned) {
-	for {
-		change, aside = one.Waiting(), one.WaitingAside()
-		now = one.state()
-		missed := len(change) == 0 && len(one.Waiting()) > 0 || len(aside) == 0 && len(one.WaitingAside()) > 0
-		if !missed {
-			return now, change, aside
-		}
-	}
 }
 
 // addGate adds the gate of the mirror, which may be nil.
@@ -184,11 +174,9 @@ func publicStop(status mirror.Status) string {
 	return "the file is not up to date, and " + describeStopped(paths) + ": syncagent status there says why"
 }
 
-// changes reads the journal, and so may wait for the disk.
-func (one *Mirror) changes(waiting, aside []mirror.Planned) changes {
-	return changes{
-		waiting: one.valuesOf(waiting), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered(), good: one.lastGood(),
-	}
+// changesAt returns the changes of a snapshot, without the last good state. For a template it reads the journal, and so may wait for the disk.
+func (one *Mirror) changesAt(now mirror.Snapshot) changes {
+	return changes{waiting: one.valuesOf(now.Waiting()), aside: now.Aside(), refused: one.valuesOf(now.Refused()), unrendered: one.unrendered()}
 }
 
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,

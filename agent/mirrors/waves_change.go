@@ -20,17 +20,12 @@ func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
 	if one.template == nil || len(change) == 0 {
 		return change
 	}
-	return one.valuesSince(one.TextInPlace())
+	return one.valuesSince(one.Text().InPlace())
 }
 
 // valuesSince returns the values of a template that have changed since one of its texts, without those that are set aside.
 func (one *Mirror) valuesSince(text mirror.GoodText) []mirror.Planned {
-	stopped := one.IsStopped()
-	return slices.DeleteFunc(one.template.SinceInPlace(text), func(p mirror.Planned) bool {
-		mayBeSetAside := stopped && one.HasPlanned(p.Path, p.Had) // it has come since the last plan, perhaps during a probe
-		leaves := stopped && p.Version.IsZero() && one.IsLeaving(p.Path)
-		return mayBeSetAside || leaves || one.IsAside(p.Path)
-	})
+	return one.Text().WithoutAside(one.template.SinceInPlace(text))
 }
 
 // unrendered returns the values that stay out of the text until the template can be rendered again.

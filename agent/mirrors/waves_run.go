@@ -28,19 +28,18 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 	lock := lockGate{one: one}
 	for ctx.Err() == nil {
 		lockChanged := one.ownLock.Changes()
-		now, change, aside := one.stateAndWaiting()
+		at := one.Snapshot()
+		now, change, aside := one.stateAt(at), at.Waiting(), at.Aside()
 		now.lacksLock = lock.lacks(change, aside)
-		now.changes = changes{waiting: one.valuesOf(change), aside: aside, refused: one.valuesOf(one.Refused()), unrendered: one.unrendered()}
+		now.changes = one.changesAt(at)
 		g.note(&now)
-		if g.takeRetry() {
-			one.RetryRefused()
-		}
+		retry := g.takeRetry()
 
 		d, looked := g.decide(now.waiting)
 		dAside, lookedAside := g.decideAside(aside)
 
 		// The decisions reach the mirror through its restart lock, which may still keep a change back.
-		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted())
+		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted(), retry)
 
 		// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
 		// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror to be in place.
@@ -53,7 +52,7 @@ func (g *waveGate) run(ctx context.Context, one *Mirror) {
 		select {
 		case <-poll:
 		case <-lockChanged:
-		case <-one.Waits(): // another change waits, or was refused
+		case <-one.Changed(): // another change waits, or was refused
 		case <-renderFails:
 		case <-g.wake: // another host has announced something new
 		case <-looked: // a gate has finished asking other hosts

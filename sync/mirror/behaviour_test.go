@@ -165,7 +165,7 @@ func TestMassRemovalIsHeld(t *testing.T) {
 	}
 	b.src.write(puts[:10]...) // some come back: the others stay held, few as they are
 	m = b.mirror()
-	if err := m.Once(context.Background()); !errors.Is(err, ErrHeld) || m.Confirm() != 20 {
+	if err := m.Once(context.Background()); !errors.Is(err, ErrHeld) || m.Confirm(HoldRemovals) != 20 {
 		t.Fatalf("error %v, want ErrHeld for 20", err)
 	}
 	if err := m.Once(context.Background()); err != nil {

@@ -34,7 +34,13 @@ func newBoard(o *Options) *board {
 }
 
 // get returns a copy of the status.
-func (b *board) get() Status {
+func (b *board) get() (s Status) {
+	b.view(func(now Status) { s = now })
+	return s
+}
+
+// view calls read with a copy of the status, which cannot change until read returns.
+func (b *board) view(read func(Status)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := b.status
@@ -45,7 +51,7 @@ func (b *board) get() Status {
 	if b.probing.Load() {
 		s.Notes = append(s.Notes, progress.ProbeRuns)
 	}
-	return s
+	read(s)
 }
 
 func (b *board) set(change func(*Status)) {

@@ -12,7 +12,7 @@ import (
 
 func steps(t *testing.T, m *Mirror) string {
 	t.Helper()
-	all, err := m.Preview(context.Background())
+	all, _, err := m.Preview(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestPreviewTellsExactlyWhatOnceDoes(t *testing.T) {
 	if err := os.WriteFile(b.dir, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.mirror().Preview(context.Background()); !errors.Is(err, ErrHalted) {
+	if _, _, err := b.mirror().Preview(context.Background()); !errors.Is(err, ErrHalted) {
 		t.Errorf("a file in place of the root: %v", err)
 	}
 }
@@ -132,12 +132,12 @@ func TestConfirmLetsOnlyTheHeldRemovalsHappen(t *testing.T) {
 	b.opt.MaxDelete = 0.1
 	m := b.run()
 	eventually(t, "filled", func() bool { return m.Status().State == StateOK && m.Status().Files == 60 })
-	if n := m.Confirm(); n != 0 {
+	if n := m.Confirm(HoldRemovals); n != 0 {
 		t.Errorf("confirmed %d removals that nobody asked for", n)
 	}
 	b.src.write(dels...)
 	eventually(t, "held", func() bool { return m.Status().State == StateHeld })
-	if n := m.Confirm(); n != 30 {
+	if n := m.Confirm(HoldRemovals); n != 30 {
 		t.Errorf("%d confirmed, want 30", n)
 	}
 	eventually(t, "removed", func() bool { return m.Status().State == StateOK && m.Status().Files == 30 })

@@ -103,7 +103,7 @@ func TestOthersCanUseAReleasedDirectory(t *testing.T) {
 		for _, state := range []string{"", "-other"} {
 			b, _ := endedBench(t)
 			b.opt.Prefix, b.opt.Dir, b.opt.StateDir = "/q", b.path(dir), b.state+state
-			_, err := b.mirror().Preview(t.Context())
+			_, _, err := b.mirror().Preview(t.Context())
 			must(t, err)
 			b.mustOnce()
 			if b.text(dir+"/in/c") != "3" || b.text("in/a") != "1" || ClaimAt(b.opt.Dir) != ClaimsDirectory {
@@ -202,7 +202,7 @@ func TestFileOfAnEndedMirrorIsUnmanaged(t *testing.T) {
 	b, _ := endedBench(t)
 	b.opt.Prefix, b.opt.Dir = "/q", b.dir
 	m := b.run()
-	eventually(t, "filled", m.Filled)
+	eventually(t, "filled", func() bool { return m.Snapshot().Filled })
 	if p, _ := m.Progress("/q/in/a"); !p.Unmanaged {
 		t.Errorf("%+v", p)
 	}
@@ -220,7 +220,7 @@ func TestFileThatASingleRunHasLeftIsUnmanaged(t *testing.T) {
 	b.src.write(del("/p/a"))
 	b.opt = whole
 	m := b.run()
-	eventually(t, "filled", m.Filled)
+	eventually(t, "filled", func() bool { return m.Snapshot().Filled })
 	for path, want := range map[string]bool{"/p/a": true, "/p/b": false} {
 		if p, _ := m.Progress(path); p.Unmanaged != want {
 			t.Errorf("%s: %+v", path, p)

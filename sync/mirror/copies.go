@@ -71,14 +71,9 @@ func (m *Mirror) texts() (texts []GoodText, known bool) {
 }
 
 // Copies returns what the mirror has of the wanted paths of its source, for the agent. It changes nothing, and works whether or not
-// the mirror runs. It blocks on the disk.
-func (m *Mirror) Copies(wanted func(path string) bool) (erasure.Copies, error) {
-	return m.CopiesBelow(wanted, everyDir)
-}
-
-// CopiesBelow is Copies for a caller that knows which prefixes may lie above a wanted path. The mirror may share its directory with a
-// large tree of other programs, and searches only those parts of it.
-func (m *Mirror) CopiesBelow(wanted, above func(path string) bool) (erasure.Copies, error) {
+// the mirror runs. It blocks on the disk. Above reports whether a prefix may lie above a wanted path: the mirror may share its directory
+// with a large tree of other programs, and searches only those parts of it.
+func (m *Mirror) Copies(wanted, above func(path string) bool) (erasure.Copies, error) {
 	disk := fsys.SharedOS(m.o.File) // reading m.disk would count as progress of a mirror that hangs
 	staged := m.staging.all()
 	j := m.opened()

@@ -24,7 +24,7 @@ import (
 // copiesOf returns what a mirror has of one path.
 func copiesOf(t *testing.T, m *Mirror, path string) erasure.Copies {
 	t.Helper()
-	found, err := m.Copies(func(p string) bool { return p == path })
+	found, err := m.Copies(func(p string) bool { return p == path }, everyDir)
 	must(t, err)
 	return found
 }
@@ -212,7 +212,7 @@ func TestSearchForCopiesSkipsForeignTrees(t *testing.T) {
 			t.Errorf("it looks at %s", path)
 		}
 		return false
-	})
+	}, everyDir)
 	if err != nil || len(found.SetAside) > 0 {
 		t.Errorf("got %+v, %v", found, err)
 	}
@@ -232,7 +232,7 @@ func TestSearchForCopiesEntersOnlyDirectoriesAboveAWantedPath(t *testing.T) {
 		}
 		return path == "/p/old/key"
 	}
-	found, err := b.mirror().CopiesBelow(wanted, func(prefix string) bool { return record.Covers(prefix, "/p/old/key") })
+	found, err := b.mirror().Copies(wanted, func(prefix string) bool { return record.Covers(prefix, "/p/old/key") })
 	if err != nil || !slices.Equal(found.SetAside, []string{b.path("old/key")}) {
 		t.Errorf("got %+v, %v", found, err)
 	}

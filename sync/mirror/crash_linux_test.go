@@ -161,7 +161,7 @@ func once(m *Mirror) (due map[string]journal.Mark, err error) {
 	defer func() { err = errors.Join(err, j.Close()) }()
 	err = m.once(context.Background(), j)
 	if (errors.Is(err, ErrHeld) || errors.Is(err, ErrRetained)) && !errors.Is(err, errPower) {
-		m.Confirm()
+		m.Confirm(HoldRemovals)
 		err = m.once(context.Background(), j)
 	}
 	return j.Due()["t"], err

@@ -28,6 +28,12 @@
 // A wanted path replaces whatever has its name, except a directory that holds more than empty directories. The names of
 // the mirror's own files begin with ".syncagent"; a path with such a segment is reported, not mirrored.
 //
+// # Using a running mirror
+//
+// Mirror.Snapshot returns the status, the verdicts and the changes that wait, all of one instant. Mirror.Decide takes the answer of the
+// waves to it. An operator ends holds through Mirror.Confirm and Mirror.ConfirmChange.
+// Mirror.Progress, Mirror.LastGood, Mirror.Text and Mirror.Copies answer questions about single paths, and may wait for the disk.
+//
 // # States
 //
 //	state       why                                                          ends with
@@ -38,9 +44,9 @@
 //	            changed on this host (Drift)                                 of the path
 //	held        removals wait because they are too many, would leave no      Confirm, or the paths being shown again
 //	            file, or nobody deleted the paths; or a change waits
-//	            because it failed on another host; or the check refuses      UndoEdits, or another version of the path
+//	            because it failed on another host; or the check refuses      Confirm, or another version of the path
 //	            to undo a local edit, or a refill
-//	held        a change waits for a large value without room                room, or SkipWithoutRoom
+//	held        a change waits for a large value without room                room, or Confirm
 //	failing     the source, the journal or the whole disk cannot be used     a retry after at most 30 s
 //	halted      the directory is not the one that the mirror wrote to        the directory coming back, or Reset
 //
@@ -66,8 +72,8 @@
 //	sandbox    shows a check the new files under their real names
 //	check      runs checks and probes, copies the files for $SYNCAGENT_STAGED, and says whether a check could see the change
 //
-// settings.go and savepoint.go try new settings and take them back. verdict.go reads the verdict on each change, waves.go has the
-// methods for waves, and ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
+// settings.go and savepoint.go try new settings and take them back. snapshot.go describes a mirror to its callers, waves.go takes
+// their decisions, and holds.go their confirmations. ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
 // which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.
 // denied.go has what a mirror does when its host may no longer read, and copies.go says which versions it has, for an erasure.

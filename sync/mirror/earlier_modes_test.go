@@ -24,7 +24,7 @@ func TestWiderFileStaysUntilItsNextWriteOrAConfirmation(t *testing.T) {
 	t.Parallel()
 	for _, opt := range []Options{{}, {Swap: SwapDirectory}, {Mode: ModeBoth}, {Check: []string{"true"}}} {
 		b := widerBench(t, opt)
-		if steps, err := b.mirror().Preview(t.Context()); err != nil || len(steps) > 0 {
+		if steps, _, err := b.mirror().Preview(t.Context()); err != nil || len(steps) > 0 {
 			t.Errorf("%+v: the preview has %v, %v", opt, steps, err)
 		}
 		b.push()
@@ -36,7 +36,7 @@ func TestWiderFileStaysUntilItsNextWriteOrAConfirmation(t *testing.T) {
 		b.expectMode("after its write", "script", 0o700)
 		m := b.run()
 		eventually(t, "an alarm", func() bool { return m.Status().TooOpen != "" && m.Status().State == StateOK })
-		if n := m.CloseFiles(); n != 2 {
+		if n := m.Confirm(HoldTooOpen); n != 2 {
 			t.Errorf("%+v: %d files close", opt, n)
 		}
 		eventually(t, "no alarm", func() bool { return m.Status().TooOpen == "" })

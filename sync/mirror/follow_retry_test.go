@@ -53,7 +53,7 @@ func TestRefusedChangeIsRetriedInABusyDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.src.write(put("/p/conf", "2"))
-	eventually(t, "the refusal", func() bool { return len(m.Refused()) > 0 })
+	eventually(t, "the refusal", func() bool { return len(m.Snapshot().Refused()) > 0 })
 	if err := os.Remove(down); err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func TestFilesOfTheFormerPrefixAreHeldLikeDeletes(t *testing.T) {
 	}
 	b.write("b", "mine")
 	m := b.run()
-	eventually(t, "the hold", func() bool { return m.Confirm() > 0 })
+	eventually(t, "the hold", func() bool { return m.Confirm(HoldRemovals) > 0 })
 	eventually(t, "the removal", func() bool { return m.Status().State == StateOK })
 	b.expect(map[string]string{"b": "mine"})
 }

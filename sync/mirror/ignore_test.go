@@ -53,7 +53,7 @@ func TestPullLeavesAFileToARunningTemplate(t *testing.T) {
 	b.mustOnce()
 	template := b.renderInto("db.conf", "rendered")
 	stop := b.start(template)
-	eventually(t, "rendered", template.Filled)
+	eventually(t, "rendered", func() bool { return template.Snapshot().Filled })
 	b.src.write(put("/p/db.conf", "stored"))
 	if err := b.once(); !errors.Is(err, ErrIncomplete) || b.files()["db.conf"] != "rendered" {
 		t.Errorf("%v; %s", err, show(b.files()))

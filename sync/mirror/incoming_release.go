@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"syncagent/internal/record"
-	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/statedir"
 )
@@ -30,19 +29,6 @@ type releases struct {
 	versions []record.Version // the oldest release first
 	awaited  []Incoming       // after the last pass
 	waiting  []string         // paths that wait for them; replaced, never changed
-}
-
-// SkipWithoutRoom has the mirror go on without the large values for which its source has no room at this moment. Check and waves still
-// apply to the change. It returns the number of paths that have waited, 0 if none have.
-func (m *Mirror) SkipWithoutRoom() int {
-	paths, err := m.releases.confirm(m.state())
-	if err != nil {
-		m.o.Log.Warn("the confirmation cannot be saved, so it ends with a restart", "dir", m.o.Dir, "error", err)
-	}
-	if paths > 0 {
-		pause.Wake(m.wake)
-	}
-	return paths
 }
 
 // offer sets what confirm releases.

@@ -145,7 +145,7 @@ func TestChangeWaitsWhileTheDownloadMakesProgress(t *testing.T) {
 	onEachKindOfMirror(t, func(b *deployBench) {
 		b.deploy(Incoming{Flowing: true})
 		b.after(2*time.Minute, "syncing 1.js=x page=1")
-		if !b.m.Filled() {
+		if !b.m.Snapshot().Filled {
 			b.t.Error("the start of a service would time out")
 		}
 		b.source.expect(Incoming{Path: "/p/2.js", Version: record.Version{HLC: 1}})
@@ -214,7 +214,7 @@ func TestSkippedLargeFileStaysSkipped(t *testing.T) {
 	onEachKindOfMirror(t, func(b *deployBench) {
 		b.deploy(Incoming{NoRoom: true})
 		b.after(0, "held 1.js=x page=1")
-		if paths := b.m.SkipWithoutRoom(); paths != 2 {
+		if paths := b.m.Confirm(HoldNoRoom); paths != 2 {
 			b.t.Errorf("%d paths are released", paths)
 		}
 		b.after(0, "ok page=2")
@@ -292,7 +292,7 @@ func TestLastFilesWaitForTheLargeFileThatReplacesThem(t *testing.T) {
 		archive.NoRoom = true
 		b.source.expect(archive)
 		heldFor(alarmcode.CauseNoRoom)
-		b.m.SkipWithoutRoom()
+		b.m.Confirm(HoldNoRoom)
 		heldFor(alarmcode.CauseRemovals)
 		b.source.expect()
 		b.src.write(put("/p/2.tar", "x"))
@@ -318,7 +318,7 @@ func TestDirectoryEmptiedWithoutRoomDeletesNothing(t *testing.T) {
 		b.src.write(put("/p/2.js", "x"))
 		b.after(time.Minute, "held 2.js=x page=2")
 		b.expectSource(map[string]string{"2.js": "x", "page": "2", "a": "x", "b": "x"})
-		b.m.Confirm()
+		b.m.Confirm(HoldRemovals)
 		b.after(time.Minute, "ok 2.js=x page=2")
 		b.expectSource(map[string]string{"2.js": "x", "page": "2"})
 	})

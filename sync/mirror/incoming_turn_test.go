@@ -44,13 +44,13 @@ func token(text string, ttl time.Duration) op {
 // decide answers the change that waits at the gate.
 func (b *deployBench) decide(turn Turn) {
 	synctest.Wait()
-	b.m.Decide(b.m.Waiting(), turn)
+	decideWaiting(b.m, turn)
 }
 
 func TestChangeNeedsANewTurnAfterWaitingForRoom(t *testing.T) {
 	for name, giveTurn := range map[string]func(*deployBench){
 		"decided":  func(b *deployBench) { b.decide(Turn{Take: true}) },
-		"released": func(b *deployBench) { b.m.Release(b.m.Waiting()) },
+		"released": func(b *deployBench) { b.m.Decide(Decision{Change: Ruling{Released: b.m.Snapshot().Waiting()}}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			behindClosedGate(t, func(b *deployBench) {
@@ -120,7 +120,7 @@ func TestSuccessorPassesAStoppedChangeThatLacksRoom(t *testing.T) {
 		b.after(0, "held 1.js=x page=1 token=1")
 		b.src.write(token("2", time.Hour))
 		b.after(0, "held 1.js=x page=1 token=1")
-		b.m.DecideAside(b.m.WaitingAside(), Turn{Take: true})
+		b.m.Decide(Decision{Aside: Ruling{About: b.m.Snapshot().Aside(), Turn: Turn{Take: true}}})
 		b.after(0, "held 1.js=x page=1 token=2")
 	})
 }

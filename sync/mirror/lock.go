@@ -132,15 +132,6 @@ func (m *Mirror) LockUse() (use restartlock.Use) {
 	return use
 }
 
-// LockedChange returns the values for which a mirror with Options.MayRun has last planned to change files, in no order. There are none
-// for its first files, or if it only restores files or their modes.
-func (m *Mirror) LockedChange() (values []Planned) {
-	for _, p := range m.gate.Changing() {
-		values = append(values, Planned(p))
-	}
-	return values
-}
-
 // commandUse returns what the commands and the probe have yet to do for the files in place.
 func (l *locker) commandUse(triggers *trigger.Runner, j *journal.Journal) (use restartlock.Use) {
 	for _, t := range triggers.Status() {

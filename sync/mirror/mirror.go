@@ -41,7 +41,7 @@ var (
 // Dir leads if it is a symbolic link).
 type HaltError = rootdir.HaltError
 
-// Mirror keeps one directory. Run and Once must not run at the same time; Status may be called at any time.
+// Mirror keeps one directory. Run and Once must not run at the same time; the other methods may be called at any time.
 type Mirror struct {
 	src         Source
 	kind        sourceKind
@@ -91,7 +91,7 @@ type runState struct {
 	lost        lostFiles
 	outage      *outage
 	hadRoot     bool        // a session of this run has opened the directory
-	isDirectory atomic.Bool // a session has opened its root; see Undecided
+	isDirectory atomic.Bool // a session has opened its root; see Snapshot.Undecided
 	commands    commandLog
 	yields      int // probes in a row that gave way to a later change
 }
@@ -148,56 +148,17 @@ type Status struct {
 // Problem is one path that cannot be mirrored, and why.
 type Problem struct{ Path, Reason string }
 
-// Status returns the present status; the caller owns its slices.
+// Status returns Snapshot.Status alone.
 func (m *Mirror) Status() Status { return m.board.get() }
 
 // Stalled reports whether the mirror has had work for 30 seconds, and its disk, its source or its check has not answered.
 func (m *Mirror) Stalled() bool { return m.work.Stalled() }
 
-// Filled reports whether the directory has had all files since the start that it could have then.
-func (m *Mirror) Filled() bool { return m.board.isFilled() }
-
 // Patterns returns what Options.Include and Options.Exclude were.
 func (m *Mirror) Patterns() (include, exclude []string) { return m.o.Include, m.o.Exclude }
 
-// Confirm agrees to the removals that are held at this moment, and to no others; Run makes them soon. It returns their
-// number, 0 if none are held.
-func (m *Mirror) Confirm() int {
-	n := m.board.confirm()
-	if n > 0 {
-		pause.Wake(m.wake)
-	}
-	return n
-}
-
-// UndoEdits agrees to undo the local edits that stay at this moment because of the check; Run does so soon. It returns their number.
-func (m *Mirror) UndoEdits() int {
-	n := m.board.confirmUndos()
-	if n > 0 {
-		pause.Wake(m.wake)
-	}
-	return n
-}
-
-// CloseFiles agrees to narrow the files that an earlier release has made wider than Options.FileMode; Run does so soon. It returns their number.
-func (m *Mirror) CloseFiles() int {
-	n := m.board.confirmClosing()
-	if n > 0 {
-		pause.Wake(m.wake)
-	}
-	return n
-}
-
 // RetryNow ends the delay before a failing mirror tries again.
 func (m *Mirror) RetryNow() { pause.Wake(m.wake) }
-
-// Held returns the paths of the source whose removal is held at this moment, in no order.
-func (m *Mirror) Held() (paths []string) {
-	for p := range m.board.heldRemovals() {
-		paths = append(paths, m.o.absolute(p))
-	}
-	return paths
-}
 
 // Run mirrors until ctx ends, and returns nil then. It reports errors by Status and the log, and tries again. It runs the
 // triggers as well.

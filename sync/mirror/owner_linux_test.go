@@ -94,7 +94,7 @@ func TestOwnerWhoseNumberChangesIsFollowed(t *testing.T) {
 		m.lookUp = func(string, string) (ids, error) { return ids{int(number.Load()), -1}, nil }
 		b.src.write(put("/p/d/old", "1"))
 		b.start(m)
-		eventually(t, "start", m.Filled)
+		eventually(t, "start", func() bool { return m.Snapshot().Filled })
 		number.Add(1)
 		b.src.write(put("/p/new", "2"))
 		eventually(t, "the new file", func() bool { return m.Status().Files == 2 && m.Status().State == StateOK })

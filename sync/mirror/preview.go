@@ -39,14 +39,10 @@ const (
 
 // Preview returns what Once would do now, in the order of the paths. It changes nothing, neither on disk nor in the journal,
 // and may run beside a running mirror. Errors: those of the source and of the disk, and ErrHalted.
-func (m *Mirror) Preview(ctx context.Context) ([]Step, error) {
-	steps, _, err := m.PreviewWithUnmanaged(ctx)
-	return steps, err
-}
-
-// PreviewWithUnmanaged is Preview that also returns the files without a value that ModePull would leave in the directory, sorted. Excluded
-// files and those of other mirrors are not among them.
-func (m *Mirror) PreviewWithUnmanaged(ctx context.Context) (steps []Step, unmanaged []string, err error) {
+//
+// Unmanaged are the files without a value that ModePull would leave in the directory, sorted. Excluded files and the files of other
+// mirrors are not among them.
+func (m *Mirror) Preview(ctx context.Context) (steps []Step, unmanaged []string, err error) {
 	if m.formerPrefix() != "" {
 		unused := journal.Empty()
 		return m.preview(ctx, unused, true, m.continuation(unused))

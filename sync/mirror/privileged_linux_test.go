@@ -93,7 +93,7 @@ func TestG8_StateThatAnotherUserControlsIsRefused(t *testing.T) {
 		must(t, os.MkdirAll(b.opt.StateDir, 0o700))
 		expose(b.opt.StateDir, victim)
 		b.src.write(put("/p/a", "1"))
-		_, previewErr := b.mirror().Preview(t.Context())
+		_, _, previewErr := b.mirror().Preview(t.Context())
 		if err := b.once(); err == nil || previewErr == nil || DropReplaced(b.opt.StateDir) == nil {
 			t.Errorf("%s: accepted: %v, %v", name, err, previewErr)
 		}

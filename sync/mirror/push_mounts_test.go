@@ -64,7 +64,7 @@ func TestChangedMountCanBeConfirmed(t *testing.T) {
 	must(t, b.withMounts("keys").Once(t.Context()), os.Remove(b.path("keys/1")))
 	m := b.withMounts()
 	b.start(m)
-	eventually(t, "held", func() bool { return m.Confirm() == 1 })
+	eventually(t, "held", func() bool { return m.Confirm(HoldRemovals) == 1 })
 	eventually(t, "deleted", func() bool { return len(b.src.tree()) == 1 && m.Status().State == StateOK })
 }
 

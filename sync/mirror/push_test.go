@@ -295,7 +295,7 @@ func TestEmptiedDirectoryDeletesNothing(t *testing.T) {
 		b.expectSource(map[string]string{})
 		empty()
 		m := b.twoWay()
-		if err := m.Once(t.Context()); !errors.Is(err, ErrHeld) || m.Confirm() != 2 {
+		if err := m.Once(t.Context()); !errors.Is(err, ErrHeld) || m.Confirm(HoldRemovals) != 2 {
 			t.Errorf("%s: %v", mode, err)
 		}
 		if err := m.Once(t.Context()); err != nil {

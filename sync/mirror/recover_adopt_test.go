@@ -62,7 +62,7 @@ func TestLostJournalBringsNothingBack(t *testing.T) {
 			b.expectSource(want)
 			m := b.run()
 			eventually(t, "the file is held", func() bool { return m.Status().State == StateHeld })
-			m.Confirm()
+			m.Confirm(HoldRemovals)
 			eventually(t, "it goes", func() bool { return m.Status().State == StateOK })
 			delete(before, "d/deleted")
 			b.expectSeen(before)

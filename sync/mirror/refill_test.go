@@ -68,7 +68,7 @@ func TestRefusedRefillOutlastsARestartUntilItIsConfirmed(t *testing.T) {
 	m := b.run()
 	eventually(t, "the refusal", func() bool { return strings.Contains(m.Status().LastError, whyNoRefill) })
 	b.expectShown("")
-	m.UndoEdits()
+	m.Confirm(HoldEdits)
 	eventually(t, "the refill", func() bool { return m.Status().State == StateOK })
 	b.expectShown("a=loads b=1")
 }

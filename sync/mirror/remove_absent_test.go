@@ -25,7 +25,7 @@ func TestSourceThatIsBehindTakesNothingBack(t *testing.T) {
 		if err := b.once(); !errors.Is(err, ErrIncomplete) {
 			t.Fatalf("%s: %v", swap, err)
 		}
-		steps, err := b.mirror().Preview(context.Background())
+		steps, _, err := b.mirror().Preview(context.Background())
 		if err != nil || slices.ContainsFunc(steps, func(s Step) bool { return s.Verb != Skip }) {
 			t.Errorf("%s: it would do %v, %v", swap, steps, err)
 		}
@@ -90,7 +90,7 @@ func TestWithdrawnFilesStay(t *testing.T) {
 			b.src.hide("/p/a")
 			m := b.run()
 			eventually(t, "the file is held", func() bool { return m.Status().State == StateHeld })
-			if n := m.Confirm(); n != 1 {
+			if n := m.Confirm(HoldRemovals); n != 1 {
 				t.Errorf("%d removals are confirmed", n)
 			}
 			eventually(t, "it goes", func() bool { return m.Status().State == StateOK && m.Status().Files == 1 })

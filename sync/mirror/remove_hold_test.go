@@ -48,7 +48,7 @@ func TestHeldRemovalsStayHeldUntilSomebodyAgrees(t *testing.T) {
 		}
 		b.src.write(del("/p/b0")) // a removal of its own
 		m := b.mirror()
-		if err := m.Once(t.Context()); !errors.Is(err, ErrHeld) || m.Confirm() != 29 {
+		if err := m.Once(t.Context()); !errors.Is(err, ErrHeld) || m.Confirm(HoldRemovals) != 29 {
 			t.Errorf("%s: %v", swap, err)
 		}
 		if err := m.Once(t.Context()); err != nil {
@@ -78,7 +78,7 @@ func TestConfirmLetsHeldDeletesHappen(t *testing.T) {
 			t.Fatalf("%s: error %v", mode, err)
 		}
 		b.write("stays", "y")
-		if n := m.Confirm(); n != 30 {
+		if n := m.Confirm(HoldRemovals); n != 30 {
 			t.Errorf("%s: %d confirmed, want 30", mode, n)
 		}
 		m.settle = 50 * time.Millisecond
@@ -97,7 +97,7 @@ func TestAgreementLastsUntilTheRemovalIsDone(t *testing.T) {
 	b.opt.Check = shell("test -e '" + ready + "'")
 	b.src.hide("/p/a")
 	m := b.mirror()
-	if err := m.Once(t.Context()); !errors.Is(err, ErrRetained) || m.Confirm() != 1 {
+	if err := m.Once(t.Context()); !errors.Is(err, ErrRetained) || m.Confirm(HoldRemovals) != 1 {
 		t.Fatal(err)
 	}
 	if err := m.Once(t.Context()); !errors.Is(err, ErrIncomplete) {
@@ -109,7 +109,7 @@ func TestAgreementLastsUntilTheRemovalIsDone(t *testing.T) {
 		t.Error(err)
 	}
 	b.src.hide("/p/a")
-	if err := m.Once(t.Context()); !errors.Is(err, ErrRetained) || m.Confirm() != 1 {
+	if err := m.Once(t.Context()); !errors.Is(err, ErrRetained) || m.Confirm(HoldRemovals) != 1 {
 		t.Fatal(err)
 	}
 	b.src.fail(errors.New("away"))
@@ -141,7 +141,7 @@ func TestRemovalOfTheLastFilesIsHeld(t *testing.T) {
 		eventually(t, "the others go when there are new ones", func() bool { return m.Status().State == StateOK && b.seen()["crt"] == "" })
 		b.src.write(del("/p/new"), del("/p/new2"))
 		eventually(t, "held again", func() bool { return m.Status().State == StateHeld })
-		m.Confirm()
+		m.Confirm(HoldRemovals)
 		eventually(t, "confirmed", func() bool { s := m.Status(); return s.State == StateOK && s.Files == 0 })
 	}
 }

@@ -151,7 +151,7 @@ func TestLastFilesStayAfterAMinute(t *testing.T) {
 		b.restart()
 		b.src.write(put("/p/page", "2"))
 		b.after(2*time.Minute, "held 1.js=x new=2 page=2")
-		b.m.Confirm()
+		b.m.Confirm(HoldRemovals)
 		b.after(0, "ok new=2 page=2")
 	})
 }
@@ -163,7 +163,7 @@ func TestLastFilesStayIfTheMinuteSpansRestarts(t *testing.T) {
 		b.stop()
 		time.Sleep(40 * time.Second)
 		b.src.write(put("/p/new", "2"))
-		steps, err := b.m.Preview(b.t.Context())
+		steps, _, err := b.m.Preview(b.t.Context())
 		if err != nil || len(steps) != 3 || steps[0].Verb != Hold {
 			b.t.Errorf("the preview: %v, %v", steps, err)
 		}

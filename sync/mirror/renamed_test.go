@@ -24,7 +24,7 @@ func TestMirrorFollowsTheNameOfItsHost(t *testing.T) {
 				t.Fatalf("in the directory of another mirror: %v", err)
 			}
 			b.opt.Pattern = "/p/{self}"
-			if steps, err := b.mirror().Preview(t.Context()); err != nil || len(steps) == 0 {
+			if steps, _, err := b.mirror().Preview(t.Context()); err != nil || len(steps) == 0 {
 				t.Errorf("the preview is %v, %v", steps, err)
 			}
 			b.mustOnce()

@@ -106,7 +106,7 @@ func TestReturnToTheBytesOfTheFileIsARenewal(t *testing.T) {
 // stopWithBackends has the mirror stop a bad site, by its own commands or because of another host.
 func (g *guardedBench) stopWithBackends() {
 	g.stopBadSite(backend("one", "1"))
-	g.m.Decide(g.m.Waiting(), Turn{Held: true, Why: "h1 stopped it", Culprit: "/p/site"})
+	decideWaiting(g.m, Turn{Held: true, Why: "h1 stopped it", Culprit: "/p/site"})
 	eventually(g.t, "the stop is reported", func() bool { s := g.m.Status().State; return s == StateHeld || s == StateIncomplete })
 }
 
@@ -114,11 +114,11 @@ func (g *guardedBench) stopWithBackends() {
 func (g *guardedBench) awaitAside(state string, done func() bool) {
 	g.t.Helper()
 	eventually(g.t, "the files are "+state, func() bool {
-		waiting, turn := g.m.WaitingAside(), Turn{Take: true}
+		waiting, turn := g.m.Snapshot().Aside(), Turn{Take: true}
 		if slices.ContainsFunc(waiting, func(p Planned) bool { return p.Path == "/p/wrong" }) {
 			turn = Turn{Held: true, Why: "h1 stopped it", Culprit: "/p/wrong"}
 		}
-		g.m.DecideAside(waiting, turn)
+		g.m.Decide(Decision{Aside: Ruling{About: waiting, Turn: turn}})
 		return stateOf(g.dir) == state && (done == nil || done())
 	})
 }

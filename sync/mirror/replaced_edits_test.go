@@ -50,7 +50,7 @@ func TestEditIsKeptWhenItIsUndoneReplacedOrRemoved(t *testing.T) {
 				b.expectEditCopies(rel, "edit of "+rel)
 			}
 			b.expectEditCopies("updated")
-			found, err := b.mirror().Copies(func(path string) bool { return path == "/p/removed" })
+			found, err := b.mirror().Copies(func(path string) bool { return path == "/p/removed" }, everyDir)
 			if err != nil || len(found.SetAside) != 1 {
 				t.Errorf("an erasure finds %q, %v", found.SetAside, err)
 			}

@@ -126,7 +126,7 @@ func TestEachReplacedFileHasItsOwnCopy(t *testing.T) {
 	b := newBench(t)
 	b.src.write(put("/p/other", "1"))
 	m := b.run()
-	eventually(t, "start", m.Filled)
+	eventually(t, "start", func() bool { return m.Snapshot().Filled })
 	want := []string{"first", "second", "third"}
 	for _, text := range want {
 		b.write("conf", text)

@@ -143,7 +143,7 @@ func (m *Mirror) openRoot(j *journal.Journal, use purpose, owner ids, delayed bo
 	o := m.rootOptions(j)
 	o.Owner, o.Group = owner.user, owner.group
 	o.TakeOver, o.Renew = asked, how == continues
-	return rootdir.OpenMounted(o, m.o.Mode != ModePush && m.Filled())
+	return rootdir.OpenMounted(o, m.o.Mode != ModePush && m.board.isFilled())
 }
 
 // header returns the first line of the journal for the directory as it is now.

@@ -209,7 +209,7 @@ func kindOf(src Source) (k sourceKind) {
 	return k
 }
 
-// GoodText is a state of a composed file, with the fields of its File. Only that of TextInPlace may still be on trial. The zero value is none.
+// GoodText is a state of a composed file, with the fields of its File. Only that of Text.InPlace may still be on trial. The zero value is none.
 type GoodText struct {
 	Version record.Version
 	MadeOf  string
@@ -227,17 +227,7 @@ func (m *Mirror) goodText() GoodText {
 	if g, differs := j.LastGood()[m.o.File]; differs {
 		return GoodText(g)
 	}
-	return m.TextInPlace()
-}
-
-// TextInPlace returns the state that a composed file has now, whether or not it has proved good yet.
-func (m *Mirror) TextInPlace() GoodText {
-	j := m.opened()
-	if j == nil {
-		return GoodText{}
-	}
-	b, _ := j.Base(m.o.File)
-	return GoodText{Version: b.Version, MadeOf: b.MadeOf}
+	return m.Text().InPlace()
 }
 
 // Values are the versions that a file is made of, by path; a zero version says that the path had no value. Get also knows the prefixes

@@ -359,11 +359,11 @@ type Progress struct {
 	Verdict, Next progress.Verdict
 	// Failed says why the run of Options.Trial failed that is owed for the file as it is; empty: none failed.
 	Failed string
-	// Aside reports whether the next version is tried without a stopped change, see Mirror.WaitingAside.
+	// Aside reports whether the next version is tried without a stopped change, see Snapshot.Aside.
 	Aside bool
 	// MadeOf has the values in the file of a Composer, if the mirror can hold changes back; nil: not known. Nobody may change it.
 	MadeOf map[string]record.Version
-	// SameText reports, for a value of a Composer, that the file has got no other text by it. See Mirror.WithVerdictOn.
+	// SameText reports, for a value of a Composer, that the file has got no other text by it. See Text.WithVerdictOn.
 	SameText bool
 }
 
@@ -415,7 +415,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	} else if p.Fault != "" {
 		p.Next = verdictOnAbsent(j.Summary().Verdict)
 	}
-	p = m.WithAside(path, p)
+	p = m.withAside(path, p)
 	if b, _ := j.Base(rel); b.MadeOf != "" {
 		if b.Version != p.Version { // the file has just changed, and the verdict is that of other values
 			return m.Progress(path)
@@ -437,6 +437,24 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		}
 	}
 	return p, true
+}
+
+// withAside returns the progress of a file for one value in it. If that is set aside, the fault of the stopped change is not its own.
+func (m *Mirror) withAside(path string, p Progress) Progress {
+	a, aside := m.gate.SetAside()[path]
+	if !aside || p.Kind == progress.FaultMirror {
+		return p
+	}
+	p.Aside, p.FaultOf, p.Kind, p.Next = true, a.Planned.Version, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
+	switch {
+	case a.Held != "": // its text may name other paths
+		p.Fault, p.Kind = HeldBack+progress.WaitStoppedAside.String(), progress.FaultHeld
+	case a.Refusal.Why != "":
+		p.Fault, p.Next = a.Refusal.Why, a.Refusal.Verdict()
+	case m.kind.composer != nil:
+		p.Fault = ""
+	}
+	return p
 }
 
 // parsedValues is a text of Values.String with the paths that have a value.

@@ -60,7 +60,7 @@ func TestG14_RolloutDoesNotLetTheStoppedVersionThrough(t *testing.T) {
 	g := newGuardedBench(t, "waves", "rollback")
 	g.stopBadSite()
 	g.src.begin(put("/p/site", "better"))
-	g.m.Decide(g.m.Waiting(), Turn{Why: "the mirror looks again before its watch has reported anything"})
+	decideWaiting(g.m, Turn{Why: "the mirror looks again before its watch has reported anything"})
 	eventually(t, "the command runs", func() bool { return len(g.runs()) > 1 })
 	if strings.Contains(strings.Join(g.runs(), " "), "bad") {
 		t.Errorf("the command saw %q", g.runs())
@@ -94,7 +94,7 @@ func TestHostThatMissedTheEndOfARolloutRestoresNoDeletedFile(t *testing.T) {
 	g.src.writeFor(Gone, put("/p/site", "better"), del("/p/logo")) // the rollout ends
 	g.src.writeFor(Gone, put("/p/logo", "2"))
 	g.restart()
-	eventually(t, "the new value waits", func() bool { return len(g.m.Waiting()) > 0 })
+	eventually(t, "the new value waits", func() bool { return len(g.m.Snapshot().Waiting()) > 0 })
 	if got := stateOf(g.dir); got != "site=better" {
 		t.Errorf("the files are %s", got)
 	}

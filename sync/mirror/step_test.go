@@ -99,14 +99,14 @@ func (g *guardedBench) await(state string) {
 // awaitStopped waits until so many paths wait for their turn, or were refused.
 func (g *guardedBench) awaitStopped(paths int) {
 	g.t.Helper()
-	eventually(g.t, "the change is stopped", func() bool { return len(g.m.Waiting())+len(g.m.Refused()) == paths })
+	eventually(g.t, "the change is stopped", func() bool { return len(g.m.Snapshot().Waiting())+len(g.m.Snapshot().Refused()) == paths })
 }
 
 // awaitInTurn is await for a mirror whose turn has come.
 func (g *guardedBench) awaitInTurn(state string) {
 	g.t.Helper()
 	eventually(g.t, "the files are "+state, func() bool {
-		g.m.Decide(g.m.Waiting(), Turn{Take: true})
+		decideWaiting(g.m, Turn{Take: true})
 		return stateOf(g.dir) == state && g.m.Status().State == StateOK
 	})
 }
@@ -141,11 +141,11 @@ func TestChangeIsNeverSplit(t *testing.T) {
 	g.restart()
 	g.src.write(put("/p/crt", "2"), put("/p/key", "wrong"))
 	eventually(t, "it is refused", func() bool {
-		g.m.Decide(g.m.Waiting(), Turn{Take: true})
-		return len(g.m.Refused()) == 2
+		decideWaiting(g.m, Turn{Take: true})
+		return len(g.m.Snapshot().Refused()) == 2
 	})
 	g.src.write(put("/p/key", "2"))
-	eventually(t, "both wait", func() bool { return len(g.m.Waiting()) == 2 })
+	eventually(t, "both wait", func() bool { return len(g.m.Snapshot().Waiting()) == 2 })
 	g.awaitInTurn("crt=2 key=2")
 	if want := []string{"crt=1 key=1", "crt=2 key=wrong", "crt=1 key=1", "crt=2 key=2"}; !slices.Equal(g.runs(), want) {
 		t.Errorf("the command saw %q, want %q", g.runs(), want)
@@ -263,27 +263,27 @@ func TestRepairIsNotBlamedForAnOwedRun(t *testing.T) {
 	g.stopBadSite()
 	g.setDown(true)
 	eventually(t, "the command fails with the old files too", func() bool {
-		g.m.Decide(g.m.Waiting(), Turn{Take: true})
+		decideWaiting(g.m, Turn{Take: true})
 		p, _ := g.m.Progress("/p/site")
 		return p.Failed != ""
 	})
 	g.src.write(put("/p/site", "repaired"))
 	g.restart()
-	if p, _ := g.m.Progress("/p/site"); p.Fault != "" || p.Failed == "" || len(g.m.Waiting()) != 1 {
-		t.Errorf("progress %+v, waiting %v", p, g.m.Waiting())
+	if p, _ := g.m.Progress("/p/site"); p.Fault != "" || p.Failed == "" || len(g.m.Snapshot().Waiting()) != 1 {
+		t.Errorf("progress %+v, waiting %v", p, g.m.Snapshot().Waiting())
 	}
 }
 
 func TestConfirmationTakesAStoppedChange(t *testing.T) {
 	eachGuard(t, func(t *testing.T, g *guardedBench) {
 		g.stopBadSite()
-		g.m.Decide(append(g.m.Waiting(), g.m.Refused()...), Turn{Take: true, Confirmed: true})
+		g.m.ConfirmChange(append(g.m.Snapshot().Waiting(), g.m.Snapshot().Refused()...))
 		g.awaitStopped(0)
 		g.await("site=bad")
 		g.src.writeFor(Accepted, put("/p/site", "bad too"))
 		eventually(t, "the change for all hosts stays", func() bool {
 			p, _ := g.m.Progress("/p/site")
-			return stateOf(g.dir) == "site=bad too" && !p.Trial && len(g.m.Refused()) == 0
+			return stateOf(g.dir) == "site=bad too" && !p.Trial && len(g.m.Snapshot().Refused()) == 0
 		})
 	})
 }

@@ -436,7 +436,7 @@ func TestOldGenerationsGoWhenTheMirrorStops(t *testing.T) {
 	m := b.mirror()
 	m.grace = time.Hour
 	stop := b.start(m)
-	eventually(t, "start", m.Filled)
+	eventually(t, "start", func() bool { return m.Snapshot().Filled })
 	b.src.write(del("/p/secret"))
 	eventually(t, "removed", func() bool { return m.Status().Files == 1 })
 	stop()

@@ -273,7 +273,7 @@ func TestPreviewNamesModesAndOwners(t *testing.T) {
 	b.existing("mode", "1", 70001, 70002, 0o640)
 	b.existing("owner", "0", 70001, 70003, 0o640)
 	b.src.write(put("/p/same", "1"), putMode("/p/mode", "1", 0o600), put("/p/owner", "1"))
-	got, err := b.mirror().Preview(t.Context())
+	got, _, err := b.mirror().Preview(t.Context())
 	want := []Step{{Replace, "/p/mode", "same content, mode 0640 to 0600"}, {Replace, "/p/owner", "owner 70001:70003 to 70001:70002"}}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v, %v", got, err)
@@ -286,7 +286,7 @@ func TestPreviewNamesALinkThatBecomesAFile(t *testing.T) {
 	b.write("private", "0")
 	must(t, os.Symlink("private", b.path("link")))
 	b.src.write(put("/p/link", "1"))
-	got, err := b.mirror().Preview(t.Context())
+	got, _, err := b.mirror().Preview(t.Context())
 	if err != nil || !slices.Contains(got, Step{Replace, "/p/link", "a symbolic link becomes a file with mode 0644"}) {
 		t.Errorf("%v, %v", got, err)
 	}

@@ -29,9 +29,6 @@ const flagAwaited = ".awaited"
 
 const noteRootless = "nothing is at its path until the first value shows whether that is a directory or a single file"
 
-// Undecided reports whether the mirror may still turn out to be that of a single value.
-func (m *Mirror) Undecided() bool { return m.o.OnValue != nil && !m.isDirectory.Load() }
-
 // staysRootless reports whether the directory must not be made or claimed. It calls OnValue if the mirror is that of a single value.
 func (s *session) staysRootless() bool {
 	now := s.j.Summary()

@@ -35,12 +35,12 @@ func TestUndecidedMirrorMakesItsDirectoryOnlyForValuesBelowThePrefix(t *testing.
 		must(t, StateDir(b.state).DropSavepoint())
 		m := b.run()
 		eventually(t, "ok", func() bool { return m.Status().State == StateOK })
-		if b.hasRoot() || !m.Filled() || !slices.Contains(m.Status().Notes, noteRootless) {
+		if b.hasRoot() || !m.Snapshot().Filled || !slices.Contains(m.Status().Notes, noteRootless) {
 			t.Fatalf("directory %t, %+v", b.hasRoot(), m.Status())
 		}
 		b.src.write(put(path, "1"))
 		eventually(t, "a decision", func() bool { return m.Status().Files == 1 || called.Load() })
-		if called.Load() != isValue || b.hasRoot() == isValue || m.Undecided() != isValue {
+		if called.Load() != isValue || b.hasRoot() == isValue || m.Snapshot().Undecided != isValue {
 			t.Errorf("%s: OnValue %t, directory %t", path, called.Load(), b.hasRoot())
 		}
 	}

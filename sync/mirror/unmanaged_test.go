@@ -23,7 +23,7 @@ func TestUnmanagedFilesAreNamed(t *testing.T) {
 		}
 		must(t, os.Symlink("key", b.path("link")))
 		want := []string{b.path("d/key"), b.path("key"), b.path("link")}
-		if _, got, err := b.mirror().PreviewWithUnmanaged(t.Context()); err != nil || !slices.Equal(got, want) {
+		if _, got, err := b.mirror().Preview(t.Context()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("swap %s: %q, %v", swap, got, err)
 		}
 		m := b.run()

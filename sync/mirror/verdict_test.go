@@ -9,13 +9,16 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// verdictOn gives a write its turn, and returns the verdict on a path when the tests have ended.
-func verdictOn(t *testing.T, b *bench, m *Mirror, turn Turn, path, value string) (v progress.Verdict) {
+func giveTurn(m *Mirror)       { decideWaiting(m, Turn{Take: true}) }
+func confirmWaiting(m *Mirror) { m.ConfirmChange(m.Snapshot().Waiting()) }
+
+// verdictOn lets a write through, and returns the verdict on a path when the tests have ended.
+func verdictOn(t *testing.T, b *bench, m *Mirror, letThrough func(*Mirror), path, value string) (v progress.Verdict) {
 	t.Helper()
 	before, _ := m.Progress(path)
 	b.src.write(put(path, value))
 	eventually(t, "a verdict on "+value, func() bool {
-		m.Decide(m.Waiting(), turn)
+		letThrough(m)
 		p, _ := m.Progress(path)
 		v = p.Verdict
 		return p.Version != before.Version && v.Result != progress.ResultOpen
@@ -34,15 +37,15 @@ func TestG14_VerdictNamesTheTestsThatRan(t *testing.T) {
 	all := progress.Evidence{Tests: progress.TestCheck | progress.TestCommand | progress.TestProbe, InTurn: true}
 	for _, c := range []struct {
 		name, value string
-		turn        Turn
+		letThrough  func(*Mirror)
 		want        progress.Evidence
 	}{
-		{"a change", "2", Turn{Take: true}, all},
-		{"the same value", "2", Turn{Take: true}, all},
-		{"a confirmed change", "3", Turn{Take: true, Confirmed: true}, progress.Evidence{}},
-		{"the same value after that", "3", Turn{Take: true}, progress.Evidence{InTurn: true}},
+		{"a change", "2", giveTurn, all},
+		{"the same value", "2", giveTurn, all},
+		{"a confirmed change", "3", confirmWaiting, progress.Evidence{}},
+		{"the same value after that", "3", giveTurn, progress.Evidence{InTurn: true}},
 	} {
-		if v := verdictOn(t, b, m, c.turn, "/p/a", c.value); v.Result != progress.ResultPassed || v.Evidence != c.want {
+		if v := verdictOn(t, b, m, c.letThrough, "/p/a", c.value); v.Result != progress.ResultPassed || v.Evidence != c.want {
 			t.Errorf("%s: %+v, want %+v", c.name, v, c.want)
 		}
 	}
@@ -59,14 +62,15 @@ func TestG14_VerdictFollowsATriggerThatIsRepeated(t *testing.T) {
 	})
 	m := b.run()
 	eventually(t, "filled", func() bool { return m.Status().State == StateOK })
-	if v := verdictOn(t, b, m, Turn{Take: true}, "/p/site", "1"); v.Result != progress.ResultRefused {
+	if v := verdictOn(t, b, m, giveTurn, "/p/site", "1"); v.Result != progress.ResultRefused {
 		t.Errorf("the trigger has failed: %+v", v)
 	}
-	if v := verdictOn(t, b, m, Turn{Take: true}, "/p/other", "1"); v.Result != progress.ResultPassed || v.Tests != 0 {
+	if v := verdictOn(t, b, m, giveTurn, "/p/other", "1"); v.Result != progress.ResultPassed || v.Tests != 0 {
 		t.Errorf("no trigger covers the file: %+v", v)
 	}
 	eventually(t, "the refusal counts for the mirror as a whole", func() bool { // the attempt ends just after the verdict on its file
-		last, unsettled := m.Verdicts()
+		now := m.Snapshot()
+		last, unsettled := now.Last, now.Unsettled
 		return last.Result == progress.ResultRefused && len(unsettled) == 1
 	})
 	if err := os.WriteFile(works, nil, 0o600); err != nil {

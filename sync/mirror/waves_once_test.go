@@ -75,14 +75,14 @@ func TestG14_OnceTakesWhatOthersHavePassed(t *testing.T) {
 			b.differs = b.shown("/p/site", "/p/logo", "/p/new")
 			b.src.write(put("/p/site", "bad"), del("/p/logo"), put("/p/new", "bad"))
 			b.gives("logo=2 site=2", `["/p/logo" "/p/new" "/p/site"]`)
-			if steps, err := b.mirror().Preview(t.Context()); err != nil || len(steps) > 0 {
+			if steps, _, err := b.mirror().Preview(t.Context()); err != nil || len(steps) > 0 {
 				t.Errorf("the preview has %v, %v", steps, err)
 			}
 
 			// A mirror that keeps running finds the rest as a change.
 			m := b.mirror()
 			stop := b.start(m)
-			eventually(t, "the change waits", func() bool { return len(m.Waiting()) == 3 })
+			eventually(t, "the change waits", func() bool { return len(m.Snapshot().Waiting()) == 3 })
 			stop()
 			clear(b.differs)
 			b.gives("new=bad site=bad", "")
@@ -209,7 +209,7 @@ func TestG14_OnceLeavesARefusalThatItDoesNotRetry(t *testing.T) {
 	b.gives("site=1", "web1 stopped")
 	m := b.mirror()
 	stop := b.start(m)
-	eventually(t, "it is still refused", func() bool { return len(m.Refused()) == 1 })
+	eventually(t, "it is still refused", func() bool { return len(m.Snapshot().Refused()) == 1 })
 	stop()
 
 	if err := os.WriteFile(b.dir+".allowed", nil, 0o600); err != nil {

@@ -23,10 +23,10 @@ func TestChangeWaitsForItsTurn(t *testing.T) {
 		m := b.run()
 		eventually(t, "the first fill waits for nobody", func() bool { return b.text("a")+b.text("b") == "11" })
 		b.src.write(put("/p/a", "2"), del("/p/b"), put("/p/c", "2"))
-		eventually(t, "the change waits", func() bool { return len(m.Waiting()) == 3 })
+		eventually(t, "the change waits", func() bool { return len(m.Snapshot().Waiting()) == 3 })
 		b.src.write(put("/p/a", "3"))
 		eventually(t, "the status says for whom", func() bool {
-			m.Decide(m.Waiting(), Turn{Why: "web1 is trying it"})
+			decideWaiting(m, Turn{Why: "web1 is trying it"})
 			s := m.Status()
 			return s.State == StateSyncing && len(s.Notes) == 1 && strings.HasSuffix(s.Notes[0], "web1 is trying it")
 		})
@@ -34,8 +34,8 @@ func TestChangeWaitsForItsTurn(t *testing.T) {
 			t.Errorf("%s: the files are %q before the turn", swap, got)
 		}
 		eventually(t, "the newest state is there", func() bool {
-			m.Decide(m.Waiting(), Turn{Take: true})
-			return b.text("a")+b.text("b")+b.text("c") == "32" && m.Status().State == StateOK && len(m.Waiting()) == 0
+			decideWaiting(m, Turn{Take: true})
+			return b.text("a")+b.text("b")+b.text("c") == "32" && m.Status().State == StateOK && len(m.Snapshot().Waiting()) == 0
 		})
 	}
 }
@@ -49,7 +49,7 @@ func TestRepairWaitsForNobody(t *testing.T) {
 	m := b.run()
 	eventually(t, "filled", func() bool { return b.text("a")+b.text("b") == "11" })
 	b.src.write(put("/p/b", "2"))
-	eventually(t, "a change waits", func() bool { return len(m.Waiting()) == 1 })
+	eventually(t, "a change waits", func() bool { return len(m.Snapshot().Waiting()) == 1 })
 	if err := os.WriteFile(b.path("a"), []byte("edited"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -69,11 +69,16 @@ func TestChangeIsHeldBackUntilSomebodyTakesIt(t *testing.T) {
 	eventually(t, "filled", func() bool { return b.text("a") == "1" })
 	b.src.write(put("/p/a", "2"))
 	eventually(t, "it is held back", func() bool {
-		m.Decide(m.Waiting(), Turn{Held: true, Why: "web1 refused it"})
+		decideWaiting(m, Turn{Held: true, Why: "web1 refused it"})
 		p, _ := m.Progress("/p/a")
 		s := m.Status()
 		return s.State == StateHeld && strings.HasSuffix(s.LastError, "held back: web1 refused it") && p.Fault == HeldBack+"web1 refused it"
 	})
-	m.Decide(m.Waiting(), Turn{Take: true})
+	decideWaiting(m, Turn{Take: true})
 	eventually(t, "it is live", func() bool { return b.text("a") == "2" && m.Status().State == StateOK })
+}
+
+// decideWaiting answers a new snapshot with a turn for the change that waits in it.
+func decideWaiting(m *Mirror, turn Turn) {
+	m.Decide(Decision{Change: Ruling{About: m.Snapshot().Waiting(), Turn: turn}})
 }

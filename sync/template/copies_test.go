@@ -64,7 +64,7 @@ func (r *renderer) restart() {
 func (r *renderer) settle() { time.Sleep(2*pollEvery + time.Second/2) }
 
 func (r *renderer) copies() erasure.Copies {
-	found, err := r.m.Copies(func(path string) bool { return path == "/app/a" })
+	found, err := r.m.Copies(func(path string) bool { return path == "/app/a" }, func(string) bool { return true })
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -336,7 +336,7 @@ func checkPlace(env *cli.Env, path string, taken ...string) error {
 
 // previewMirror prints what the mirror would change.
 func previewMirror(ctx context.Context, env *cli.Env, m *mirrors.Mirror) error {
-	steps, unmanaged, err := m.PreviewWithUnmanaged(ctx)
+	steps, unmanaged, err := m.Preview(ctx)
 	if err != nil {
 		return mirrorFailure(err)
 	}

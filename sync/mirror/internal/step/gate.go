@@ -8,9 +8,10 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
+	"syncagent/sync/mirror/internal/journal"
 )
 
-// Turn is mirror.Turn.
+// Turn is mirror.Turn, or the confirmation of an operator; see mirror.Mirror.ConfirmChange.
 type Turn struct {
 	Take      bool
 	Confirmed bool
@@ -56,7 +57,7 @@ type Gate struct {
 	behind        map[string]bool // see Stepper.noteBehind
 	refillRefused bool            // see Stepper.goBack
 
-	changing atomic.Pointer[[]Planned] // see Changing
+	changing atomic.Pointer[[]Planned] // see Stepper.noteValues
 	retry    atomic.Bool               // see AskRetry
 
 	mu      sync.Mutex
@@ -80,6 +81,34 @@ func NewGate(decided chan struct{}) *Gate {
 	g := &Gate{Changed: make(chan struct{}, 1), decided: decided}
 	g.Aside = &Gate{Changed: g.Changed, decided: decided}
 	return g
+}
+
+// GateView is a Gate at one instant. Nobody may change its maps and lists.
+type GateView struct {
+	Pending  Pending
+	Aside    Pending            // of Gate.Aside
+	OnTrial  map[string]Planned // see Gate.OnTrial
+	Changing []Planned          // see Stepper.noteValues
+	Verdicts journal.Standing
+}
+
+// View returns both gates, and the verdicts that a journal has at the same instant. The journal may be nil. View does not wait for the disk.
+func (g *Gate) View(j *journal.Journal) GateView {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.Aside.mu.Lock()
+	defer g.Aside.mu.Unlock()
+	v := GateView{Pending: g.pending, Aside: g.Aside.pending}
+	if g.trying {
+		v.OnTrial = g.asked
+	}
+	if values := g.changing.Load(); values != nil {
+		v.Changing = *values
+	}
+	if j != nil {
+		v.Verdicts = j.Standing()
+	}
+	return v
 }
 
 // SetAside returns the values that are set aside, by the source's paths. Nobody may change the map.
@@ -109,7 +138,7 @@ func (g *Gate) HasPlanned(path string, v record.Version) bool {
 	return planned == nil || planned()[path] == v
 }
 
-// IsLeaving is mirror.Mirror.IsLeaving.
+// IsLeaving reports whether the last plan takes a value out of a composed file without a turn, as it does after an expiry.
 func (g *Gate) IsLeaving(path string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -166,7 +195,7 @@ func (g *Gate) Open() {
 	pause.Wake(g.decided)
 }
 
-// AskRetry is mirror.Mirror.RetryRefused.
+// AskRetry carries out mirror.Decision.Retry.
 func (g *Gate) AskRetry() {
 	g.retry.Store(true)
 	g.wake()
@@ -175,7 +204,8 @@ func (g *Gate) AskRetry() {
 // wake asks for another pass.
 func (g *Gate) wake() { pause.Wake(g.decided) }
 
-// Decide is mirror.Mirror.Decide.
+// Decide says what to do about the pending change. It does nothing if that has other versions by now. Only a confirmation overrides a
+// refusal, or an earlier decision to take the change.
 func (g *Gate) Decide(files map[string]Planned, t Turn) {
 	t.Confirmed = t.Confirmed && t.Take
 	g.mu.Lock()
@@ -190,7 +220,7 @@ func (g *Gate) Decide(files map[string]Planned, t Turn) {
 	}
 }
 
-// Release is mirror.Mirror.Release. Nobody may change the map afterwards.
+// Release takes mirror.Ruling.Released, after Decide. Nobody may change the map afterwards.
 func (g *Gate) Release(values map[string]Planned) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -209,7 +239,7 @@ func (g *Gate) releasedValues() valueSet {
 	return g.turns
 }
 
-// LiftHolds is mirror.Mirror.LiftHolds. Nobody may change the map afterwards.
+// LiftHolds takes mirror.Decision.Lifted. Nobody may change the map afterwards.
 func (g *Gate) LiftHolds(values map[string]Planned) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

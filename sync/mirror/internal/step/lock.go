@@ -36,14 +36,6 @@ func (s *Stepper) noteValues(p plan.Plan) {
 	s.o.Gate.changing.Store(&values)
 }
 
-// Changing returns what noteValues has remembered. Nobody may change the list.
-func (g *Gate) Changing() []Planned {
-	if values := g.changing.Load(); values != nil {
-		return *values
-	}
-	return nil
-}
-
 // IsUrgent reports whether the files of the step under way change without waiting for the lock. That holds for a forced step, for a first
 // fill, on which the start of a service may wait, and for one that takes back an expired or revoked value or a rollout.
 func (s *Stepper) IsUrgent() bool {
