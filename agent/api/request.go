@@ -9,11 +9,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 )
 
-// UnknownField is the message of an agent that is older than its caller. The caller may know a way without the field.
+// UnknownField is the message of an agent that is older than its caller. The agent has then done nothing.
 const UnknownField = "the request has a field that this agent does not know"
-
-// IsUnknownField reports whether an agent has refused a request with UnknownField. It has then done nothing.
-func IsUnknownField(err error) bool { return err != nil && ErrorOf(err).Message == UnknownField }
 
 // FilesHeader is the header of requests by those who keep files of this host: with any value, the agent answers with what the files
 // show. That differs from what it shows otherwise while a rollout has reached the host.

@@ -53,7 +53,7 @@ func Rehearse(ctx context.Context, s Session, prefix string, o Options, files co
 	return Rehearsal{i.report, r.paths, refusal}, nil
 }
 
-// findTooLarge returns the files for some paths that the agent would not take. An agent of 0.9.0 does not tell its limit.
+// findTooLarge returns the files for some paths that the agent would not take.
 func (i *Importer) findTooLarge(ctx context.Context, files convert.Dir, paths []string) (found batch.Named, err error) {
 	var agent *apiv1.ClockResponse
 	for _, path := range paths {

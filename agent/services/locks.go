@@ -96,10 +96,7 @@ func takeLocks(ctx context.Context, env *Env, locks []string, last *waitError, g
 // takeLock asks for a lock for up to a second.
 func takeLock(ctx context.Context, env *Env, lock string) *apiv1.LockAnswer {
 	answer, err := askForTrial(ctx, env, lock, apiv1.LockRequest_NEED_WANT)
-	switch {
-	case api.CodeOf(err) == api.CodeBadRequest:
-		return &apiv1.LockAnswer{Why: restartlock.Hindered(lock, "the running agent does not know the setting", "systemctl restart syncagent")}
-	case err != nil:
+	if err != nil {
 		return &apiv1.LockAnswer{Why: restartlock.Hindered(lock, "its agent cannot be asked", api.ErrorOf(err).Message)}
 	}
 	return answer

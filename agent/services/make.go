@@ -17,7 +17,6 @@ import (
 	"syncagent/internal/selfpath"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/text/shell"
-	"syncagent/internal/text/yamlscan"
 	"syncagent/sync/spec"
 )
 
@@ -191,11 +190,6 @@ func (h *host) follow(ctx context.Context, startAll bool) error {
 	}
 	if inForce != nil && inForce.Verify(h.network, h.admins) != nil {
 		reasons = append(reasons, "the services were signed by a key that is no admin any more, so new hosts refuse them: run `syncagent services apply` again")
-	}
-	if inForce != nil {
-		if err := yamlscan.CheckPortable(inForce.Text); err != nil { // 0.9.0 signs such a file
-			reasons = append(reasons, fmt.Sprintf("the services file, %v, and run `syncagent services apply` again", err))
-		}
 	}
 	h.NotRun = strings.Join(reasons, "; ")
 	return errors.Join(started, err)

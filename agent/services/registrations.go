@@ -94,7 +94,7 @@ func (h *host) registrations() []spec.Registration {
 	return slices.DeleteFunc(file.RegistrationsOf(h.InForceFor...), func(r spec.Registration) bool { return !registration.Has(present, &r) })
 }
 
-// declare gives the agent the registrations of this host. An agent of 0.9.0 does not know the call, which matters only if there are any.
+// declare gives the agent the registrations of this host. An error matters only if there are any.
 func declare(ctx context.Context, env *Env, all []spec.Registration) error {
 	_, err := ask(ctx, env, env.Agent.Registrations.Declare, &apiv1.DeclareRequest{Entries: registration.Messages(all)})
 	if err != nil && len(all) > 0 {

@@ -169,7 +169,7 @@ func (r *agentReader) hasAtMost(prefix string, paths int) bool {
 		return false
 	}
 	count, err := r.store.Client.KV.Count(r.ctx, connect.NewRequest(&apiv1.CountRequest{Prefix: prefix, Limit: uint32(paths + 1)}))
-	return err == nil && count.Msg.GetCount() <= int64(paths) // an agent of 0.9.0 knows no limit
+	return err == nil && count.Msg.GetCount() <= int64(paths)
 }
 
 // listWithSmallTexts is tried before a list of names, and reports whether it has listed the prefix. The agent reads the values for such

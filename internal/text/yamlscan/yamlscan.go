@@ -3,7 +3,6 @@
 package yamlscan
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -37,23 +36,6 @@ func CheckText(text []byte) error {
 		}
 		if t.Type != token.CommentType && strings.Contains(written, "\x00") {
 			return fmt.Errorf("line %d: %w", t.Position.Line, usertext.ErrNotText)
-		}
-	}
-	return nil
-}
-
-var errAmbiguous = errors.New("hosts of 0.9.0 misread this unquoted value, because of a tab or a line that begins with -; " +
-	"write it on one line with ordinary spaces, or put it in quotes")
-
-// CheckPortable returns an error if a text is not valid, or has a value that Tokenize corrects. Release 0.9.0 has no such correction,
-// so hosts that share the text could run different commands.
-func CheckPortable(text []byte) error {
-	if err := CheckText(text); err != nil {
-		return err
-	}
-	for _, t := range lexer.Tokenize(string(text)) {
-		if _, differs := corrected(t); differs {
-			return fmt.Errorf("line %d: %w", t.Position.Line, errAmbiguous)
 		}
 	}
 	return nil

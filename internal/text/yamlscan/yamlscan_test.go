@@ -25,22 +25,22 @@ func valueOf(text string) string {
 }
 
 func TestValuesAreReadAsAnotherParserReadsThem(t *testing.T) {
-	for value, portable := range map[string]bool{
-		"rm -rf /a/cache\t/a/tmp":               false,
-		"rm \t/a":                               false,
-		"1\t2":                                  false,
-		"rsync\n  -a /a /b\n    --exclude keep": false,
-		"rsync\n  -a /a /b \n  --exclude keep":  false,
-		"rsync\n  -a /a /b # for the shop":      false,
-		"rsync\n  -a /a /b\n    # for the shop": false,
-		"\n  rsync\n  -a /a\n\n    /b":          false,
-		"rsync\n  -a /a /b\n  --exclude keep":   true,
-		"echo a\n    b\n\n  c#d":                true,
-		"\techo a\t# b\tc":                      true,
-		"'a\tb'":                                true,
-		"\"a\tb\n  -c\n    d\"":                 true,
-		"|\n  a\tb\n  -c # d\n    e":            true,
-		">- # f\n  a\tb\n  -c # d\n    e":       true,
+	for _, value := range []string{
+		"rm -rf /a/cache\t/a/tmp",
+		"rm \t/a",
+		"1\t2",
+		"rsync\n  -a /a /b\n    --exclude keep",
+		"rsync\n  -a /a /b \n  --exclude keep",
+		"rsync\n  -a /a /b # for the shop",
+		"rsync\n  -a /a /b\n    # for the shop",
+		"\n  rsync\n  -a /a\n\n    /b",
+		"rsync\n  -a /a /b\n  --exclude keep",
+		"echo a\n    b\n\n  c#d",
+		"\techo a\t# b\tc",
+		"'a\tb'",
+		"\"a\tb\n  -c\n    d\"",
+		"|\n  a\tb\n  -c # d\n    e",
+		">- # f\n  a\tb\n  -c # d\n    e",
 	} {
 		text := "# first\nrun: " + value + "\nnext: 1\n"
 		var want struct{ Run string }
@@ -49,9 +49,6 @@ func TestValuesAreReadAsAnotherParserReadsThem(t *testing.T) {
 		}
 		if got := valueOf(text); got != want.Run {
 			t.Errorf("%q is read as %q, want %q", value, got, want.Run)
-		}
-		if err := CheckPortable([]byte(text)); (err == nil) != portable {
-			t.Errorf("%q: %v, want portable: %t", value, err, portable)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (env *Env) PrintHostProgress(ctx context.Context, w io.Writer, hosts []*api
 	}
 	for i, h := range hosts {
 		output := h.GetActivity().GetOutput()
-		if table.Outputs && h.GetError() != "" && !strings.Contains(problems[i].Text, output) { // hosts of 0.8.0 may have added it
+		if table.Outputs && h.GetError() != "" && output != "" {
 			problems[i].Text += ": " + output
 		}
 		count := func(stage apiv1.Stage, n int64) string {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
@@ -77,10 +76,6 @@ func preview(ctx context.Context, env *cli.Env, p *change, o previewOptions) (*e
 		return e.add(r)
 	}
 	err := cli.Receive(ctx, env, env.Agent().Policy.Preview, request, add)
-	if api.IsUnknownField(err) { // an agent of 0.9.0
-		request.NoLive = false
-		err = cli.Receive(ctx, env, env.Agent().Policy.Preview, request, add)
-	}
 	return e, err
 }
 

@@ -90,9 +90,6 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 		return nil, err
 	}
-	if err := c.refuseOldHosts(ctx, env); err != nil {
-		return nil, err
-	}
 	if !o.Overwrite {
 		if err := c.refuseOutdated(); err != nil {
 			return nil, err
@@ -139,7 +136,7 @@ func compare(ctx context.Context, env *cli.Env, name string, next policyedit.Pol
 	if name == "-" {
 		name = "standard input"
 	}
-	if err := yamlscan.CheckPortable(text); err != nil {
+	if err := yamlscan.CheckText(text); err != nil {
 		return nil, api.Errorf(api.CodeBadConfig, "%s: %w", name, err)
 	}
 	c := &comparison{name: name, written: sourceOf(text)}

@@ -78,9 +78,6 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 			return nil, err
 		}
-		if err := c.refuseOldHosts(ctx, env); err != nil {
-			return nil, err
-		}
 	}
 	p.Rules, p.Outdated = c.rules, c.refuseOutdated()
 	quiet := env.Aside(env.Stderr)

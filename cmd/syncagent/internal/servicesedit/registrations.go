@@ -1,14 +1,11 @@
 package servicesedit
 
 import (
-	"context"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	"syncagent/agent/api"
-	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -138,46 +135,4 @@ func beforeAddress(pattern string) string {
 		return path.Dir(before + "x")
 	}
 	return pattern
-}
-
-// refuseOldHosts fails if a file has registrations, and a host that gets it cannot read them. Release 0.9.0 refuses the whole file then,
-// whichever group has them, and so gets no later change of its other services. A host that does not answer may run that release, unless
-// the hosts have accepted registrations before.
-func (c *comparison) refuseOldHosts(ctx context.Context, env *cli.Env) error {
-	if len(c.file.RegistrationsOf(c.groups...)) == 0 {
-		return nil
-	}
-	answer, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
-	if err != nil {
-		return err
-	}
-	accepted, _ := c.running.accepted().File() // after an error the hosts run none of them
-	isFirst := len(accepted.RegistrationsOf(accepted.Groups()...)) == 0
-	getsFile := map[string]bool{}
-	for _, h := range services.HostsOf(c.policy) {
-		inGroup := slices.ContainsFunc(h.Groups, func(group string) bool { return slices.Contains(c.groups, group) })
-		getsFile[h.Key.String()] = inGroup && !c.running.apart[h.Key.String()]
-	}
-	var unfit []string
-	for _, h := range answer.GetHosts() {
-		if why := whyUnfit(h, isFirst); why != "" && getsFile[h.GetPeerId()] {
-			unfit = append(unfit, h.GetName()+": "+why)
-		}
-	}
-	if len(unfit) == 0 {
-		return nil
-	}
-	return api.Errorf(api.CodePrecondition, "%s", cli.Listed("the file has registrations, for which hosts of 0.9.0 refuse all of it", unfit)).
-		WithHint("upgrade and start these hosts, or retire them; until then, an upgraded host can have `registrations` in its syncagent.yaml")
-}
-
-// whyUnfit says why a host may be unable to read registrations; empty: it can, or it has ended.
-func whyUnfit(h *apiv1.Host, isFirst bool) string {
-	switch report := h.GetReport(); {
-	case report != nil && report.GetRevision() == 0:
-		return "it runs " + h.GetVersion()
-	case report == nil && isFirst && !h.GetStopped():
-		return "it does not answer, so its release is not known"
-	}
-	return ""
 }

@@ -5,11 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/progress"
 	"syncagent/internal/text/printable"
 )
 
@@ -19,24 +16,14 @@ type output struct{ host, text string }
 // outputs are the different texts of the commands that have failed.
 type outputs []output
 
-// cutOutputs returns the hosts without the output in their errors, and each output once. It comes from the host that has failed, or
-// else from the hosts of an earlier release that it holds back.
-func cutOutputs(hosts []*apiv1.HostProgress) (rows []*apiv1.HostProgress, all outputs) {
+// outputsOf returns what the commands of the hosts that have failed have printed, each text once.
+func outputsOf(hosts []*apiv1.HostProgress) (all outputs) {
 	for _, h := range hosts {
 		if h.GetError() != "" {
 			all = all.with(h.GetName(), h.GetActivity().GetOutput())
 		}
 	}
-	for _, h := range hosts {
-		row := proto.CloneOf(h)
-		problem, text := progress.CutOutput(h.GetError())
-		if by, _ := cli.HeldBack(problem); by != "" {
-			row.Error = problem
-			all = all.with(by, text)
-		}
-		rows = append(rows, row)
-	}
-	return rows, all
+	return all
 }
 
 // with adds a text, unless it is empty or there already. A host has one: a second try may have printed another time or file name.

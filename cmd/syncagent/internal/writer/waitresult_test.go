@@ -58,20 +58,6 @@ func failWith(t *testing.T, hosts ...*apiv1.HostProgress) string {
 	return stderr.String() + "error: " + e.Message + "\nhint: " + e.Hint
 }
 
-func TestFailedWaitPrintsTheOutputOfAnEarlierReleaseOnce(t *testing.T) {
-	const held = "mirror m: held back: web2 stopped it: the check refused it (step 1 of 2, /a): open(x): no such file"
-	got := failWith(t,
-		&apiv1.HostProgress{Name: "web1", Stage: stored, Error: held},
-		&apiv1.HostProgress{Name: "web2", Stage: stored, Error: "mirror m: the check refused it"},
-		&apiv1.HostProgress{Name: "web3", Stage: stored, Error: held})
-	if strings.Count(got, "no such file") != 1 || !strings.Contains(got, "output on web2: open(x): no such file\n") {
-		t.Errorf("want the output once:\n%s", got)
-	}
-	if strings.Count(got, "the check refused it") != 3 {
-		t.Errorf("scripts look for the cause in every row:\n%s", got)
-	}
-}
-
 func TestWaitThatTimesOutNamesTheFlagAndTheReason(t *testing.T) {
 	slow := &apiv1.HostProgress{Name: "web1", Stage: mirrored, Waiting: "web2 holds the lock"}
 	off := &apiv1.HostProgress{Name: "web3", Error: "not connected"}
