@@ -86,7 +86,7 @@ if [ -d /run/systemd/system ]; then
 fi'
 # Without the job mode, the restart of a service would start an agent that the operator has stopped.
 restart='if [ -d /run/systemd/system ]; then systemctl try-restart --job-mode=ignore-requirements syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" syncagent-services.service || true; fi'
-# After the restart: until then, a follower of 0.9.0 may run, which needs the files of that release. The agent has an alarm for a failure.
+# A host that skips releases may still have .env files, which its follower needs until the restart. The agent has an alarm for a failure.
 convert='syncagent services convert --quiet || true'
 # The services that were enabled are written down, and enabled again when the package is installed again. Stopped ones stay stopped.
 before_remove='if [ -d /run/systemd/system ]; then
@@ -142,9 +142,7 @@ END
 $after_install
 [ -z \"\$2\" ] || { $restart; }
 $convert"
-	# An older package may not read YAML. If it does, it converts the files again.
-	script prerm "if [ \"\$1\" = upgrade ] && dpkg --compare-versions \"\$2\" lt '$version'; then syncagent services convert --back --quiet || true; fi
-[ \"\$1\" = remove ] || exit 0
+	script prerm "[ \"\$1\" = remove ] || exit 0
 $before_remove"
 	# Identity, admin key and data are the operator's: they stay, even when the package is purged.
 	script postrm "$after_remove

@@ -106,8 +106,13 @@ func (d *Definition) check() error {
 	return nil
 }
 
-// checkVisible refuses a definition whose unit cannot see its files on this host.
-func (d *Definition) checkVisible(ctx context.Context) error {
+// checkUnit refuses a definition whose unit, as this host has it, cannot read new settings or see its files.
+func (d *Definition) checkUnit(ctx context.Context) error {
+	if !d.Has(d.settings()) {
+		if err := d.CheckReadsYAML(ctx); err != nil {
+			return err
+		}
+	}
 	if d.Kind == unit.Render && !d.FromStore() {
 		if err := d.CheckVisible(ctx, d.From, false); err != nil {
 			return err

@@ -107,8 +107,8 @@ func (h *host) runnable(ctx context.Context, s *Signed, groups []string) ([]Defi
 		if why := spec.Closed(d.Entry); why != "" {
 			err = cmp.Or(err, fmt.Errorf("%s: %s", &d, why))
 		}
-		if hidden := d.checkVisible(ctx); hidden != nil {
-			err = cmp.Or(err, fmt.Errorf("%s: %w", &d, hidden))
+		if unfit := d.checkUnit(ctx); unfit != nil {
+			err = cmp.Or(err, fmt.Errorf("%s: %w", &d, unfit))
 		}
 	}
 	if err != nil {

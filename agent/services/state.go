@@ -51,14 +51,13 @@ type memory struct {
 
 	// Signed files, all of which were verified.
 	Newest  []byte `json:"newest,omitempty"`   // no older one is accepted, even if this one failed
-	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked; the Ansible play of 0.9.0 looks for this key
+	InForce []byte `json:"in_force,omitempty"` // the last one whose services worked
 
 	// The groups for which that file has worked. It may be stopped for another one, so a host that enters a group waits for that group's
 	// copy.
 	InForceFor []string `json:"in_force_for,omitempty"`
 
-	// Services have passed their trial; the units follow them. 0.9.0 would read them as services without settings. It does not know this
-	// key, and takes them from their units.
+	// Services have passed their trial; the units follow them.
 	Services []Definition `json:"definitions,omitempty"`
 	Earlier  []Definition `json:"services,omitempty"` // Services as 0.9.0 has written them; readState moves them there
 	Trial    *trial       `json:"trial,omitempty"`    // nil: none is under way

@@ -121,6 +121,9 @@ func (h *host) writeSettings(ctx context.Context, d *Definition) error {
 	if d.Has(d.settings()) {
 		return nil
 	}
+	if err := d.CheckReadsYAML(ctx); err != nil {
+		return err
+	}
 	if len(safepath.Existing(d.File())) > 0 {
 		if _, err := systemd.Ctl(ctx, "stop", d.Unit()); err != nil {
 			return err
@@ -129,7 +132,7 @@ func (h *host) writeSettings(ctx context.Context, d *Definition) error {
 			return hidden(fmt.Sprintf("the journal of %s cannot be taken over", d), err)
 		}
 	}
-	if err := d.Write(ctx, d.settings()); err != nil {
+	if err := d.Write(d.settings()); err != nil {
 		return err
 	}
 	h.env.Log.Note("%s has new settings", d.Unit())

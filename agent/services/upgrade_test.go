@@ -58,11 +58,24 @@ func TestUpgradeStartsNoTrial(t *testing.T) {
 				t.Errorf("the service has the settings %q", settings)
 			}
 			text, _ := os.ReadFile(filepath.Join(StateDir, memoryFile))
-			if !bytes.Contains(text, []byte(`"in_force"`)) || bytes.Contains(text, []byte(`"services"`)) {
-				t.Errorf("the play of 0.9.0 needs in_force, and its follower would misread services: %s", text)
+			if bytes.Contains(text, []byte(`"services"`)) {
+				t.Errorf("the memory keeps the services of 0.9.0 beside the definitions: %s", text)
 			}
 		})
 	}
+}
+
+func TestUnitThatNeedsItsEnvFileKeepsRunningAndRefusesChanges(t *testing.T) {
+	h := newHost(t, "")
+	must(t, h.take(signed(1, "a")))
+	h.asOf090(map[string]string{"mode": "pull"})
+	ownCopy := `case "$2" in --property=EnvironmentFiles*) echo "` + h.dir + `/mirror-a.env (ignore_errors=no)" ;; esac`
+	must(t, os.WriteFile(h.dir+"/systemctl", []byte(fakeSystemctl+ownCopy), 0o700))
+	must(t, h.look())
+	wantText(t, h.report().NotRun, "")
+
+	wantText(t, fmt.Sprint(h.take(signed(2, "a, on_change: reload"))), "systemctl revert syncagent-mirror@a")
+	wantText(t, h.stopped(), "")
 }
 
 func TestPausedServiceHasItsTrialWhenItContinues(t *testing.T) {

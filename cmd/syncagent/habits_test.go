@@ -36,6 +36,7 @@ func TestHabitsGetAHint(t *testing.T) {
 		"import -vaz a /a":                  "leave it out",
 		"acl remove web3 --group @lb":       "the `group` line",
 		"acl retire web3 --group @lb":       "the `group` line",
+		"services convert --back":           "install 0.10.0 first",
 		"--endpoints=127.0.0.1:2379 get /a": "--server",
 	} {
 		var stderr strings.Builder

@@ -44,6 +44,9 @@ grep -q identity.key identity`)
 	}
 	h.must("! systemctl is-active syncagent-mirror@broken")
 
+	// A downgrade leaves the settings of the services as they are.
+	h.must("dpkg --force-confold -i 0.1.0.deb; sha256sum --check --quiet settings; dpkg -i 0.2.0.deb")
+
 	h.must("dpkg --remove syncagent; sha256sum --check --quiet settings")
 	h.must("! systemctl is-active syncagent syncagent-mirror@web")
 	h.must("! systemctl is-enabled syncagent syncagent-mirror@web")

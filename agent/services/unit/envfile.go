@@ -17,13 +17,12 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/systemd"
-	"syncagent/internal/sys/atomicfile"
 	"syncagent/internal/text/shell"
 	"syncagent/sync/spec"
 )
 
-// Up to 0.9.0 a service was a file of variables, /etc/syncagent/KIND-NAME.env, with its arguments and its flags. This file converts from
-// and to that form. The units still read such a file, so a service runs with the same settings before, during and after its conversion.
+// Up to 0.9.0 a service was a file of variables, /etc/syncagent/KIND-NAME.env, with its arguments and its flags. This file reads and
+// converts that form. The units read it too, so a service runs with the same settings before, during and after its conversion.
 
 // arguments are the variables for the arguments, by kind.
 var arguments = map[string][2]string{Mirror: {"PREFIX", "DIR"}, Render: {"TEMPLATE", "FILE"}}
@@ -32,44 +31,8 @@ func (s *Service) envFile() string { return filepath.Join(Files, s.Kind+"-"+s.Na
 
 // Convert stores all services as YAML that have a .env file, and returns them. It restarts none. A file that it cannot convert stays.
 func Convert(ctx context.Context) (converted []Service, err error) {
-	return convertEach(Files+"/*.env", func(now Stored) error {
-		if err := now.needsEnvFile(ctx); err != nil {
-			return err
-		}
-		text, err := os.ReadFile(now.envFile())
-		if err != nil {
-			return err
-		}
-		if _, err := now.setVariables(&now.Settings, parseVariables(string(text))); err != nil { // it may only add to the YAML
-			return err
-		}
-		return now.writeYAML(now.Settings)
-	})
-}
-
-// ConvertBack stores all services as 0.9.0 reads them, and returns them. That release cannot pause a service, so it masks the unit
-// of a paused one, and tells note.
-func ConvertBack(ctx context.Context, note func(format string, args ...any)) (converted []Service, err error) {
-	return convertEach(settingsDir()+"/*.yaml", func(now Stored) error {
-		if isPaused(now.Settings.Entry) {
-			if _, err := systemd.Ctl(ctx, "mask", "--now", now.Unit()); err != nil {
-				return err
-			}
-			note("%s was paused, and is now masked; to continue it, run: systemctl unmask %[1]s && systemctl start %[1]s", shell.Quote(now.Unit()))
-		}
-		return now.writeEnv(now.Settings)
-	})
-}
-
-func convertEach(pattern string, convert func(Stored) error) (converted []Service, err error) {
-	for _, s := range named(pattern) {
-		failed := locked(func() error {
-			now, err := s.Read()
-			if err != nil || now.Fault != nil {
-				return cmp.Or(err, now.Fault)
-			}
-			return convert(now)
-		})
+	for _, s := range named(Files + "/*.env") {
+		failed := locked(func() error { return s.convert(ctx) })
 		switch {
 		case failed == nil:
 			converted = append(converted, s)
@@ -78,6 +41,32 @@ func convertEach(pattern string, convert func(Stored) error) (converted []Servic
 		}
 	}
 	return converted, err
+}
+
+func (s *Service) convert(ctx context.Context) error {
+	now, err := s.Read()
+	if err != nil || now.Fault != nil {
+		return cmp.Or(err, now.Fault)
+	}
+	if err := now.needsEnvFile(ctx); err != nil {
+		return err
+	}
+	text, err := os.ReadFile(now.envFile())
+	if err != nil {
+		return err
+	}
+	if _, err := now.setVariables(&now.Settings, parseVariables(string(text))); err != nil { // it may only add to the YAML
+		return err
+	}
+	return now.writeYAML(now.Settings)
+}
+
+// CheckReadsYAML refuses a unit that would not work with the file that Write makes. Call it before the unit is stopped or enabled.
+func (s *Service) CheckReadsYAML(ctx context.Context) error {
+	if why := s.needsEnvFile(ctx); why != nil {
+		return api.Errorf(api.CodePrecondition, "%s needs %s, but new settings are stored only as YAML: %w", s.Unit(), s.envFile(), why)
+	}
+	return nil
 }
 
 // needsEnvFile returns why the unit, as an operator has changed it, works only with its .env file; nil if it works without.
@@ -108,53 +97,9 @@ func (s *Service) needsEnvFile(ctx context.Context) error {
 	return nil
 }
 
-func isPaused(e spec.Entry) bool {
-	return slices.ContainsFunc(spec.Settings(e), func(s spec.Setting) bool { return s.Key == "paused" && s.Text() != "" })
-}
-
-// writeEnv stores the service as a .env file. That is in force as soon as it exists, and cannot say that the service is paused.
-func (s *Service) writeEnv(settings config.Service) error {
-	all := s.otherVariables()
-	maps.Copy(all, s.variablesOf(settings))
-	for name, value := range all {
-		if refused().MatchString(value) {
-			return api.Errorf("usage", "%s has a character that systemd does not take", name)
-		}
-	}
-	if err := atomicfile.Write(s.envFile(), []byte(s.mark()+formatVariables(all)), 0o600); err != nil {
-		return err
-	}
-	return removeFiles(s.yamlFile(), s.varsFile())
-}
-
 // variableOf returns the name of the variable that sets a flag of the service's command.
 func (s *Service) variableOf(flag string) string {
 	return strings.ToUpper(strings.ReplaceAll("syncagent_"+s.Kind+"_"+flag, "-", "_"))
-}
-
-// variablesOf returns the settings as 0.9.0 has written them.
-func (s *Service) variablesOf(settings config.Service) map[string]string {
-	of, names := Of(s.Name, settings.Entry), arguments[s.Kind]
-	all := map[string]string{names[0]: of.From, names[1]: of.To, s.variableOf("state-dir"): settings.StateDir}
-	for _, setting := range spec.Settings(settings.Entry) {
-		if setting.Tag.Get("flag") != "" {
-			all[s.variableOf(spec.FlagName(setting.Key))] = setting.Text()
-		}
-	}
-	if settings.SignOff {
-		all[s.variableOf("sign-off")] = "true"
-	}
-	if all[s.variableOf("rollback")] != "" { // 0.9.0 refuses the two together
-		delete(all, s.variableOf("debounce"))
-	}
-	if m, isMirror := settings.Entry.(*spec.Mirror); isMirror {
-		all[s.variableOf("mode")] = m.Mode
-		if m.Mode != spec.Pull && !s.OfGroup { // the default of 0.9.0 is false; its follower goes by the services file
-			all[s.variableOf("preserve-mode")] = strconv.FormatBool(m.PreserveMode)
-		}
-	}
-	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
-	return all
 }
 
 // SetFlags fills an entry from the values of its flags, by their names. It returns the flags that are no settings.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -119,21 +118,20 @@ func TestConversionKeepsAllSettingsAndVariables(t *testing.T) {
 	}
 }
 
-func TestWayBackGivesTheFileOfAGroupAsItWas(t *testing.T) {
+func TestConvertedServiceStaysOneOfItsGroup(t *testing.T) {
 	for name, text := range map[string]string{
-		"mirror-a.env": "DIR=\"/srv/a\"\nPREFIX=\"/a\"\nSYNCAGENT_MIRROR_CHECK=\"nginx -t\"\nSYNCAGENT_MIRROR_MODE=\"pull\"\nSYNCAGENT_MIRROR_STATE_DIR=\"/s\"\n",
-		"render-a.env": "FILE=\"/a\"\nSYNCAGENT_RENDER_FROM_STORE=\"true\"\nSYNCAGENT_RENDER_KEYS=\"[\\\"/k\\\"]\"\nTEMPLATE=\"/t\"\nTOKEN=\"x\"\n",
+		"mirror-a.env": "DIR=/srv/a\nPREFIX=/a\nSYNCAGENT_MIRROR_CHECK=\"nginx -t\"\nSYNCAGENT_MIRROR_MODE=pull\nSYNCAGENT_MIRROR_STATE_DIR=/s\n",
+		"render-a.env": "FILE=/a\nSYNCAGENT_RENDER_FROM_STORE=true\nSYNCAGENT_RENDER_KEYS='[\"/k\"]'\nTEMPLATE=/t\nTOKEN=x\n",
 	} {
 		newHost(t)
 		write(t, Files+"/"+name, GroupMark+text)
-		_, err := Convert(t.Context())
+		before, err := ReadAll()
+		must(t, err)
+		_, err = Convert(t.Context())
 		must(t, err)
 		wantFile(t, Files+"/"+name, "")
-		_, err = ConvertBack(t.Context(), t.Logf)
-		must(t, err)
-		wantFile(t, Files+"/"+name, GroupMark+text)
-		if left, _ := filepath.Glob(settingsDir() + "/*-a.*"); len(left) > 0 {
-			t.Errorf("left %s", left)
+		if s := before[0]; !s.OfGroup || !s.Has(s.Settings) {
+			t.Errorf("%s has lost its mark or a setting", s.File())
 		}
 	}
 }
@@ -175,13 +173,17 @@ func TestFileThatCannotBeConvertedStays(t *testing.T) {
 	}
 }
 
-func TestOwnCopyOfTheUnitKeepsGettingItsFile(t *testing.T) {
+func TestOwnCopyOfTheUnitKeepsItsSettings(t *testing.T) {
 	newHost(t)
 	write(t, Files+"/systemctl.out", "EnvironmentFiles="+web.envFile()+" (ignore_errors=no)\n")
+	write(t, web.envFile(), "PREFIX=/a\nDIR=/srv/a\nSYNCAGENT_MIRROR_CHECK=nginx -t\n")
 	settings, err := config.ParseService("", []byte("mirrors: [{prefix: /a, dir: /srv/a, check: [nginx, -t]}]"))
-	must(t, errors.Join(err, web.Write(t.Context(), settings)))
-	if web.File() != web.envFile() || !web.Has(settings) {
+	must(t, err)
+	if !web.Has(settings) {
 		t.Errorf("%s lacks the settings", web.File())
+	}
+	if err := web.CheckReadsYAML(t.Context()); !strings.Contains(fmt.Sprint(err), "systemctl revert") {
+		t.Errorf("want a refusal with the remedy, got %v", err)
 	}
 }
 
@@ -213,27 +215,9 @@ func TestPauseReplacesAFileThatIsNotConverted(t *testing.T) {
 	if web.Has(paused) {
 		t.Fatal("the service counts as paused")
 	}
-	must(t, web.Write(t.Context(), paused))
+	must(t, web.Write(paused))
 	if !web.Has(paused) {
 		t.Errorf("%s lacks the pause", web.File())
-	}
-}
-
-func TestPausedServiceIsMaskedForADowngrade(t *testing.T) {
-	newHost(t)
-	paused, err := config.ParseService("", []byte("mirrors: [{prefix: /a, dir: /srv/a, paused: true}]"))
-	must(t, err)
-	must(t, web.Write(t.Context(), paused))
-	if _, err := ConvertBack(t.Context(), t.Logf); err == nil || web.File() != web.yamlFile() {
-		t.Fatalf("systemctl has failed, but the settings are in %s, and the error is %v", web.File(), err)
-	}
-
-	write(t, Files+"/systemctl", "#!/bin/sh\necho \"$@\" >\"$0.args\"\n")
-	_, err = ConvertBack(t.Context(), t.Logf)
-	must(t, err)
-	wantFile(t, Files+"/systemctl.args", "mask --now "+web.Unit()+"\n")
-	if web.File() != web.envFile() {
-		t.Errorf("the settings are in %s", web.File())
 	}
 }
 

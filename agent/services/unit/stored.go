@@ -3,11 +3,9 @@ package unit
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -135,9 +133,6 @@ func (s *Service) Has(want config.Service) bool {
 	if err != nil || now.Fault != nil || now.OfGroup != s.OfGroup {
 		return false
 	}
-	if s.File() == s.envFile() {
-		return !isPaused(want.Entry) && maps.Equal(s.variablesOf(now.Settings), s.variablesOf(want))
-	}
 	return now.Settings.StateDir == want.StateDir && now.Settings.SignOff == want.SignOff && len(spec.Diff(now.Settings.Entry, want.Entry)) == 0
 }
 
@@ -153,18 +148,10 @@ func (s *Service) Check(settings config.Service) error {
 	return nil
 }
 
-// Write replaces the settings of the service. A crash leaves the old ones or the new ones. It neither stops nor starts the unit.
-func (s *Service) Write(ctx context.Context, settings config.Service) error {
-	return locked(func() error {
-		why := s.needsEnvFile(ctx)
-		switch {
-		case why == nil:
-			return s.writeYAML(settings)
-		case isPaused(settings.Entry):
-			return fmt.Errorf("%s cannot say that the service is paused, and %w", s.envFile(), why)
-		}
-		return s.writeEnv(settings)
-	})
+// Write replaces the settings of the service. A crash leaves the old ones or the new ones. It neither stops nor starts the unit, which
+// must have passed CheckReadsYAML.
+func (s *Service) Write(settings config.Service) error {
+	return locked(func() error { return s.writeYAML(settings) })
 }
 
 // writeYAML removes the .env file last, which is in force until then.

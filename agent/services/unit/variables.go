@@ -12,8 +12,6 @@ import (
 // This file has the syntax of systemd's EnvironmentFile=.
 
 var (
-	// refused are characters for which systemd leaves out a variable.
-	refused = lazyregexp.New(`[^\P{C}\t\n]|\x{FFFD}`)
 	// special are the characters with a meaning between double quotation marks, for systemd as for shells.
 	special      = lazyregexp.New("[\"\\\\$`]")
 	variableName = lazyregexp.New(`^[A-Za-z_]\w*$`)

@@ -61,6 +61,7 @@ var Habits = []Habit{
 	{"import export mirror cp", "-e -rsh", "the agents carry the data, so name no host: run `syncagent import DIR PREFIX` on one, and `syncagent mirror PREFIX DIR` on the others"},
 
 	{"acl retire revoke", "-group", "to take a host out of a group, delete its name from the `group` line with `syncagent acl edit`"},
+	{"convert", "-back", "leave this step out: 0.10.0 reads services as YAML. To go back to 0.9.0, install 0.10.0 first, and run the command there"},
 
 	{"", "-endpoints -endpoint -http-addr", "--server https://HOST:7426 names the agent of another host; without it, commands use the local one"},
 	{"", "-cacert -ca-file -client-cert -client-key", "the files for --server are --ca, --cert and --key-file"},

@@ -133,7 +133,7 @@ func (f *fleet) unitFile(name string) string { return filepath.Join(f.dir, "runn
 // hasService gives the subject a mirror service that runs, and has a file.
 func hasService(tr *trial) {
 	s := unit.Service{Kind: unit.Mirror, Name: tr.name, From: tr.prefix(), To: tr.file("out")}
-	must(tr.t, s.Write(tr.t.Context(), config.Service{Entry: s.NewEntry()}))
+	must(tr.t, s.Write(config.Service{Entry: s.NewEntry()}))
 	must(tr.t, os.WriteFile(tr.unitFile(s.Unit()), nil, 0o600))
 	tr.write("out/sec/b", secondRound["sec/b"])
 }

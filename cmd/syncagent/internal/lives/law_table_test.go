@@ -297,7 +297,7 @@ var table = []row{
 		atOnce: prints("syncagent-mirror@$CLIENT", `"active"`)},
 	{of: "services remove", line: "services remove $CLIENT", promise: "the unit is gone, and its files stay", systemd: true, before: hasService,
 		atOnce: all(unitRuns("syncagent-mirror@$CLIENT", false), serviceFileStays)},
-	{of: "services convert", line: "services convert --back", promise: "the units run on, with the files of the other release", systemd: true,
+	{of: "services convert", line: "services convert", promise: "the units run on", systemd: true,
 		before: hasService, atOnce: serviceStays},
 	{of: "services enable", line: "services enable", promise: "this host follows the services of its groups, and keeps its own", systemd: true,
 		before: hasService, atOnce: all(unitRuns(followerUnit, true), serviceStays)},

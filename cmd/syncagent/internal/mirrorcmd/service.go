@@ -30,6 +30,9 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 	if env.Server.Address != "" {
 		return cli.Usagef("--service and --server exclude each other: a service uses the agent of its host")
 	}
+	if err := s.CheckReadsYAML(cmd.Context()); err != nil {
+		return err
+	}
 	if err := s.CheckVisible(cmd.Context(), to, true); err != nil {
 		return err
 	}
@@ -74,7 +77,7 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 	if _, err := systemd.Ctl(cmd.Context(), "--quiet", "enable", s.Unit()); err != nil {
 		return err
 	}
-	if err := s.Write(cmd.Context(), settings); err != nil {
+	if err := s.Write(settings); err != nil {
 		return err
 	}
 	noteReplaced(env, &s, changes)

@@ -46,7 +46,7 @@ func TestServiceHasTheFlags(t *testing.T) {
 	s := unit.Service{Kind: "mirror", Name: "web", From: "/certs/web", To: `/etc/a "b" $c`}
 	err := cmd.ParseFlags(given)
 	settings, invalid := serviceSettings(&s, cmd, &typed.settings)
-	if err := errors.Join(err, invalid, s.Write(t.Context(), settings)); err != nil {
+	if err := errors.Join(err, invalid, s.Write(settings)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -70,7 +70,7 @@ func TestServiceSetsNoVariableWithSelf(t *testing.T) {
 	fakeSystemd(t)
 	settings, err := config.ParseService("", []byte(`mirrors: [{prefix: "/hosts/{self}", dir: /etc/own}]`))
 	s := unit.Service{Kind: "mirror", Name: "web"}
-	if err := errors.Join(err, s.Write(t.Context(), settings)); err != nil {
+	if err := errors.Join(err, s.Write(settings)); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("XDG_STATE_HOME", "/var/lib/syncagent-mirror/web")
@@ -168,6 +168,24 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(unit.Files, "services/mirror-first.yaml"))
 	if err != nil || !strings.Contains(string(text), "600") || len(safepath.Existing(filepath.Join(unit.Files, "services/mirror-second.yaml"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
+	}
+}
+
+func TestServiceRefusesAUnitThatNeedsAnEnvFile(t *testing.T) {
+	fakeSystemd(t)
+	systemctl := filepath.Join(os.Getenv("PATH"), "systemctl")
+	shows := "#!/bin/sh\necho 'EnvironmentFiles=" + unit.Files + "/mirror-web.env (ignore_errors=no)'"
+	if err := errors.Join(os.Remove(systemctl), os.WriteFile(systemctl, []byte(shows), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	var stderr strings.Builder
+	args := []string{"mirror", "--socket", filepath.Join(t.TempDir(), "none"), "/a", t.TempDir(), "--service", "web"}
+	code := mirrorProgram.Run(t.Context(), args, strings.NewReader(""), io.Discard, &stderr)
+	if code != cli.ExitPrecondition || !strings.Contains(stderr.String(), "systemctl revert syncagent-mirror@web") {
+		t.Errorf("exit code %d: %s", code, &stderr)
+	}
+	if all, _ := unit.ReadAll(); len(all) > 0 {
+		t.Errorf("it has stored %v", all)
 	}
 }
 
@@ -286,7 +304,7 @@ func TestRemovedTemplateNamesItsValuesWithATTL(t *testing.T) {
 	agent.Set(&apiv1.Entry{Path: "/a/lasting", Version: version})
 	agent.Set(&apiv1.Entry{Path: "/a/token", Version: version, Mode: new(uint32(0o600)), Expires: timestamppb.New(time.Now().Add(time.Hour))})
 	s := unit.Service{Kind: unit.Render, Name: "web", From: dir + "/in", To: dir + "/out"}
-	err := s.Write(t.Context(), config.Service{Entry: s.NewEntry(), StateDir: state})
+	err := s.Write(config.Service{Entry: s.NewEntry(), StateDir: state})
 	err = errors.Join(err, os.WriteFile(s.From, []byte(`a={{key "/a/lasting"}}{{key "/a/token"}}`), 0o600))
 	if err != nil {
 		t.Fatal(err)

@@ -14,26 +14,19 @@ import (
 
 // Convert returns the command `syncagent services convert`.
 func Convert(env *cli.Env) *cobra.Command {
-	var back bool
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use:   "convert",
 		Short: "Convert the .env files of this host's services to YAML",
-		Long: `Convert the .env files in which 0.9.0 has stored services to YAML in /etc/syncagent/services.
+		Long: `Convert the .env files in which releases up to 0.9.0 stored services to YAML in /etc/syncagent/services.
 No service restarts. The packages run this command at an upgrade.`,
 		Example:     `  syncagent services convert`,
 		Annotations: cli.Manual("services.md#list-and-change-services"),
-		RunE:        cli.RunWith(env, runConvert, &back),
+		RunE:        cli.Run(env, runConvert),
 	}
-	cmd.Flags().BoolVar(&back, "back", false, "convert YAML to .env files, before a downgrade to 0.9.0")
-	return cmd
 }
 
-func runConvert(ctx context.Context, env *cli.Env, _ []string, back bool) error {
-	convert := func() ([]unit.Service, error) { return unit.Convert(ctx) }
-	if back {
-		convert = func() ([]unit.Service, error) { return unit.ConvertBack(ctx, env.Note) }
-	}
-	converted, err := convert()
+func runConvert(ctx context.Context, env *cli.Env, _ []string) error {
+	converted, err := unit.Convert(ctx)
 	for _, s := range converted {
 		env.Note("%s has its settings in %s", s.Unit(), s.File())
 	}
