@@ -33,15 +33,23 @@ func previousFleet(t *testing.T) *process.Fleet {
 }
 
 // upgrade restarts the agent of a host with this program.
-func upgrade(h *process.Host) {
+func upgrade(h *process.Host) { restartWith(h, process.Program) }
+
+func restartWith(h *process.Host, program string) {
 	h.Stop()
-	h.Program = process.Program
+	h.Program = program
 	h.Start()
 }
 
+// withProgram returns a host whose commands are those of a program, whichever its agent runs.
+func withProgram(h *process.Host, program string) *process.Host {
+	other := *h
+	other.Program = program
+	return &other
+}
+
 // TestUpgradeOneHostAtATime goes through an upgrade as docs/install.md describes it: a network made and run by an earlier
-// version, whose hosts change to this one by one. After each step everything that both versions know works between
-// all hosts, and what one of them does not know ends with words.
+// version, whose hosts change to this one by one, and one of which then goes back. After each step everything works between all hosts.
 func TestUpgradeOneHostAtATime(t *testing.T) {
 	t.Parallel()
 	f := previousFleet(t)
@@ -50,25 +58,25 @@ func TestUpgradeOneHostAtATime(t *testing.T) {
 		dirs[h] = mirror(h, "/files", trigger(h, "/files", "cat $SYNCAGENT_DIR/round"))
 	}
 	f.StartWith(process.Everything)
-	large := knowsLargeValues(f.Hosts[0])
-	for round, upgraded := range []string{"nobody", "b", "a", "c"} {
-		for _, h := range f.Hosts {
-			if h.Name == upgraded {
-				upgrade(h)
-			}
+	a, b, c := f.Hosts[0], f.Hosts[1], f.Hosts[2]
+	older, newer := a.Program, process.Program
+	for round, step := range []struct {
+		name    string
+		host    *process.Host
+		program string
+	}{{"before", a, older}, {"b", b, newer}, {"a", a, newer}, {"c", c, newer}, {"b_back", b, older}} {
+		if step.host.Program != step.program {
+			restartWith(step.host, step.program)
 		}
-		last := round == len(f.Hosts)
-		t.Run(fmt.Sprintf("%d_%s", round, upgraded), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d_%s", round, step.name), func(t *testing.T) {
 			f.Connect()
 			writesArrive(t, f, round)
 			filesFollow(t, f, dirs, round)
 			cutHeals(t, f, round)
 			rightsFollow(t, f, round)
-			questionsEnd(t, f, round, last)
-			newCommandsAskOlderAgents(t, f, round)
-			if large || last {
-				largeValuesArrive(t, f, round)
-			}
+			questionsAreAnswered(t, f, round)
+			commandsAskOtherRelease(f, round, older)
+			largeValuesArrive(t, f, round)
 		})
 		if t.Failed() {
 			return
@@ -179,40 +187,17 @@ func rightsFollow(t *testing.T, f *process.Fleet, round int) {
 	f.Converge()
 }
 
-// questionsEnd asks all others on each host: whether they have a write, and what they show. An older program may not know
-// the question; then the host that asks gets an error, in time.
-func questionsEnd(t *testing.T, f *process.Fleet, round int, all bool) {
-	timeout := "3s" // an older program may let the question wait for as long
-	if all {
-		timeout = process.Patience.String()
-	}
+// questionsAreAnswered asks all others on each host: whether they have a write, what they show, and how they are.
+func questionsAreAnswered(t *testing.T, f *process.Fleet, round int) {
+	timeout := process.Patience.String()
 	for i, h := range f.Hosts {
-		peer := f.Hosts[(i+1)%len(f.Hosts)].Name
-		for _, args := range [][]string{
-			{"put", "/files/wait", fmt.Sprint(h.Name, round), "--wait", "all", "--timeout", timeout},
-			{"doctor", peer, "--timeout", timeout},
-		} {
-			out, errs, code := h.Run(args...)
-			switch {
-			case code == 0:
-			case all || !strings.Contains(errs, "syncagent: error:"):
-				t.Errorf("%s: %v: exit code %d\n%s%s", h.Name, args, code, out, errs)
-			default:
-				t.Logf("%s, round %d: %v: exit code %d\n%s%s", h.Name, round, args, code, out, errs)
-			}
+		h.Must("put", "/files/wait", fmt.Sprint(h.Name, round), "--wait", "all", "--timeout", timeout)
+		h.Must("doctor", f.Hosts[(i+1)%len(f.Hosts)].Name, "--timeout", timeout)
+		if out, _, _ := h.Run("hosts", "-o", "json"); !strings.Contains(out, `"version"`) || strings.Contains(out, "too_old") {
+			t.Errorf("%s does not accept the release of every host:\n%s", h.Name, out)
 		}
 		f.Converge()
 	}
-}
-
-// knowsLargeValues reports whether the program of a host takes values that travel in chunks.
-func knowsLargeValues(h *process.Host) bool {
-	file := filepath.Join(h.Dir, "large")
-	if err := os.WriteFile(file, make([]byte, 300<<10), 0o600); err != nil {
-		h.T.Fatal(err)
-	}
-	_, _, code := h.Run("put", "/large/known", "@"+file)
-	return code == 0
 }
 
 // largeValuesArrive writes a value that travels in chunks on each host, and waits for all to have it.
@@ -236,20 +221,19 @@ func largeValuesArrive(t *testing.T, f *process.Fleet, round int) {
 	}
 }
 
-// newCommandsAskOlderAgents holds that the commands of this version, which may be installed first, work with agents that still run.
-func newCommandsAskOlderAgents(t *testing.T, f *process.Fleet, round int) {
+// commandsAskOtherRelease holds that the commands of each release work with the agents of the other.
+func commandsAskOtherRelease(f *process.Fleet, round int, older string) {
 	for _, h := range f.Hosts {
-		if h.Program == process.Program {
-			continue
+		other := withProgram(h, older)
+		if h.Program == older {
+			other = withProgram(h, process.Program)
 		}
-		newer := *h
-		newer.Program = process.Program
 		path := fmt.Sprintf("/round%d/%s", round, h.Name)
 		for _, args := range [][]string{
 			{"ls", "/", "-o", "json"}, {"ls", "--count", "/"}, {"get", path}, {"history", path}, {"status"}, {"peers"}, {"acl", "show"},
-			{"hosts", path}, {"export", "/", "-"}, {"mirror", "/files", filepath.Join(h.Dir, "once"), "--once"}, {"put", path, "by the newer command"},
+			{"hosts", path}, {"export", "/", "-"}, {"mirror", "/files", filepath.Join(h.Dir, "once"), "--once"}, {"put", path, "by the other release"},
 		} {
-			newer.Must(args...)
+			other.Must(args...)
 		}
 	}
 }

@@ -23,7 +23,7 @@ const inWaves = `mirrors:
 
 // TestUpgradeDuringWaves upgrades one host after the other while a change is stopped, and sends a good and a refused change through
 // each mixture of releases. The order of the waves is fixed, so the first host is upgraded second: then each release has to follow the
-// verdicts of the other one. The earlier program must be 0.1.0 or later.
+// verdicts of the other one.
 func TestUpgradeDuringWaves(t *testing.T) {
 	t.Parallel()
 	f := previousFleet(t)
@@ -47,6 +47,36 @@ func TestUpgradeDuringWaves(t *testing.T) {
 		if tried := awaitStopped(t, f, good, refused); tried != first {
 			t.Fatalf("%q began on %s, and earlier changes on %s", refused, tried.Name, first.Name)
 		}
+	}
+}
+
+// TestUpgradeLeavesServicesRunning upgrades the agents below services of the earlier release, and runs a service of this release beside
+// an earlier agent. In each mixture a good change reaches all of them, and a refused one only the first.
+func TestUpgradeLeavesServicesRunning(t *testing.T) {
+	t.Parallel()
+	f := previousFleet(t)
+	f.StartWith(process.Everything)
+	older := f.Hosts[0].Program
+	for i, program := range []string{older, older, process.Program} {
+		h := f.Hosts[i]
+		withProgram(h, program).Background("mirror", "/conf", filepath.Join(h.Dir, "files"), "--state-dir", filepath.Join(h.Dir, "state"),
+			"--waves", "1,all", "--hold", "1s", "--rollback", "--on-change", `cd "$SYNCAGENT_DIR"; cat a >>../tried; ! grep -q refused a`)
+	}
+	for _, h := range f.Hosts {
+		upgrade(h)
+		f.Connect()
+		for _, each := range f.Hosts {
+			process.Eventually(t, func() error {
+				if out, _, _ := each.Run("status"); !strings.Contains(out, "/conf") {
+					return fmt.Errorf("%s does not know its service:\n%s", each.Name, out)
+				}
+				return nil
+			})
+		}
+		good := goodChange(t, f, h, "after the upgrade of "+h.Name)
+		refused := "refused after the upgrade of " + h.Name + "\n"
+		h.MustPut("/conf/a", refused)
+		awaitStopped(t, f, good, refused)
 	}
 }
 
