@@ -72,7 +72,7 @@ func (an *answerer) serveProgress(ctx context.Context, s *session, f *codec.Conn
 		p := an.progress(s.key, of, want)
 		passed := time.Since(began)
 		if p.Decided(want) || passed >= progressHold || !pause.For(ctx, progress.NextLook(passed, len(of))) {
-			return f.Write(codec.FrameProgress, codec.EncodeProgress(p))
+			return writeProgressV010(f, p)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestFollow(t *testing.T) {
 	all.Wait()
 
 	never := record.Version{HLC: next.HLC + 100}
-	if p, err := a.node.Follow(t.Context(), peers[0], placed("/bad/x", never), progress.StageStored); err != nil || p.Fault != "fault of /bad/x" {
+	if p, err := a.node.Follow(t.Context(), peers[0], placed("/bad/x", never), progress.StageStored); err != nil || p.Fault.String() != "fault of /bad/x" {
 		t.Errorf("a fault: %+v, %v", p, err)
 	}
 	if p, err := a.node.Follow(t.Context(), peers[0], placed("/none", never), progress.StageMirrored); err != nil || !p.Of[0].Unmirrored {

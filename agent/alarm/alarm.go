@@ -19,8 +19,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/progress"
 )
 
 // Alarm is something that an operator must look at.
@@ -30,6 +32,10 @@ type Alarm struct {
 	Since   time.Time
 	Message string
 	Hint    string
+
+	Cause    string          // which one of several, see package alarmcode; may be empty
+	Reason   progress.Reason // the fields of the failure or the wait that Message names; may be zero
+	Deadline time.Time       // see apiv1.Alarm; may be zero
 }
 
 // maxAlarms bounds the list. Codes are few; a subject that runs wild must not fill the memory.
@@ -58,13 +64,18 @@ func (a *Alarms) Raise(code, subject, message string) { a.RaiseFor("", code, sub
 
 // RaiseFor is Raise with the advice for one of the alarm's causes, see package alarmcode.
 func (a *Alarms) RaiseFor(why, code, subject, message string) {
-	hint := alarmcode.Hint(code, why)
+	a.Put(Alarm{Code: code, Subject: subject, Message: message, Cause: why})
+}
+
+// Put is Raise for an alarm with further fields. It sets Since and Hint.
+func (a *Alarms) Put(alarm Alarm) {
+	alarm.Hint = alarmcode.Hint(alarm.Code, alarm.Cause)
 	a.mu.Lock()
-	key := alarmKey{code, subject}
+	key := alarmKey{alarm.Code, alarm.Subject}
 	old, known := a.active[key]
 	full := !known && len(a.active) >= maxAlarms
 	if !full {
-		alarm := Alarm{Code: code, Subject: subject, Since: a.now(), Message: message, Hint: hint}
+		alarm.Since = a.now()
 		if known {
 			alarm.Since = old.Since
 		}
@@ -72,7 +83,7 @@ func (a *Alarms) RaiseFor(why, code, subject, message string) {
 	}
 	a.mu.Unlock()
 	if !known && !full {
-		a.log.Warn("alarm raised", "code", code, "subject", subject, "message", message, "hint", hint)
+		a.log.Warn("alarm raised", "code", alarm.Code, "subject", alarm.Subject, "message", alarm.Message, "hint", alarm.Hint)
 	}
 }
 
@@ -102,18 +113,23 @@ func (a *Alarms) SetFor(code, subject, message string) {
 
 // Replace makes the alarms of a code those of now, which has a message for each subject.
 func (a *Alarms) Replace(code string, now map[string]string) {
-	a.ReplaceFor(nil, code, now)
+	alarms := make(map[string]Alarm, len(now))
+	for subject, message := range now {
+		alarms[subject] = Alarm{Message: message}
+	}
+	a.ReplaceWith(code, alarms)
 }
 
-// ReplaceFor is Replace with a cause for some of the subjects.
-func (a *Alarms) ReplaceFor(causes map[string]string, code string, now map[string]string) {
+// ReplaceWith is Replace for alarms with further fields. It sets their codes and subjects.
+func (a *Alarms) ReplaceWith(code string, now map[string]Alarm) {
 	for _, old := range a.List() {
 		if _, still := now[old.Subject]; old.Code == code && !still {
 			a.Clear(code, old.Subject)
 		}
 	}
-	for subject, message := range now {
-		a.RaiseFor(causes[subject], code, subject, message)
+	for subject, alarm := range now {
+		alarm.Code, alarm.Subject = code, subject
+		a.Put(alarm)
 	}
 }
 
@@ -146,7 +162,14 @@ func Passing(code, subject, message string, since time.Time) *apiv1.Alarm {
 func (a *Alarms) Messages() []*apiv1.Alarm {
 	var list []*apiv1.Alarm
 	for _, x := range a.List() {
-		list = append(list, &apiv1.Alarm{Code: x.Code, Subject: x.Subject, Since: timestamppb.New(x.Since), Message: x.Message, Hint: x.Hint})
+		m := &apiv1.Alarm{
+			Code: x.Code, Subject: x.Subject, Since: timestamppb.New(x.Since), Message: x.Message, Hint: x.Hint,
+			Cause: x.Cause, Reason: reasons.Message(x.Reason),
+		}
+		if !x.Deadline.IsZero() {
+			m.Deadline = timestamppb.New(x.Deadline)
+		}
+		list = append(list, m)
 	}
 	return list
 }

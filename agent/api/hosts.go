@@ -21,14 +21,29 @@ func HostBehind(h *apiv1.Host) string {
 
 // HostProblems says what is wrong with a host, one thing each. With advice, another line after each alarm says since when, and what to do.
 func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
+	for _, p := range HostProblemsWithAlarms(h, advice) {
+		lines = append(lines, p.Line)
+	}
+	return lines
+}
+
+// HostProblem is a line of HostProblems.
+type HostProblem struct {
+	Line  string
+	Alarm *apiv1.Alarm // whose message ends the line; nil for other lines
+}
+
+// HostProblemsWithAlarms is HostProblems for a caller that needs the fields of the alarms.
+func HostProblemsWithAlarms(h *apiv1.Host, advice bool) (all []HostProblem) {
+	add := func(line string) { all = append(all, HostProblem{Line: line}) }
 	if h.GetError() != "" {
-		lines = append(lines, h.GetError())
+		add(h.GetError())
 	}
 	if h.GetTooOld() {
-		lines = append(lines, "its release is too old to work with this one: upgrade it")
+		add("its release is too old to work with this one: upgrade it")
 	}
 	if advice && h.GetLastHeard() != nil {
-		lines = append(lines, "last heard "+h.GetLastHeard().AsTime().Format(time.RFC3339))
+		add("last heard " + h.GetLastHeard().AsTime().Format(time.RFC3339))
 	}
 	for _, a := range h.GetReport().GetAlarms() {
 		text := a.GetMessage()
@@ -38,29 +53,29 @@ func HostProblems(h *apiv1.Host, advice bool) (lines []string) {
 		if a.GetSubject() != "" {
 			text = a.GetSubject() + ": " + text
 		}
-		lines = append(lines, a.GetCode()+": "+text)
+		all = append(all, HostProblem{Line: a.GetCode() + ": " + text, Alarm: a})
 		if advice {
-			lines = append(lines, "  since "+a.GetSince().AsTime().Format(time.RFC3339)+"; "+a.GetHint())
+			add("  since " + a.GetSince().AsTime().Format(time.RFC3339) + "; " + a.GetHint())
 		}
 	}
 	if more := h.GetReport().GetMoreAlarms(); more > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more", more))
+		add(fmt.Sprintf("and %d more", more))
 	}
 	for _, prefix := range h.GetReport().GetFailingProbes() {
 		which := "a probe"
 		if prefix != "" {
 			which = "the probe for " + prefix
 		}
-		lines = append(lines, "note: "+which+" fails after a forced step or under a restart lock: `syncagent status` on that host shows more")
+		add("note: " + which + " fails after a forced step or under a restart lock: `syncagent status` on that host shows more")
 	}
 	for _, w := range h.GetReport().GetLockWaits() {
 		if w.GetWhy() == "" { // it is not for this caller
-			lines = append(lines, "note: a mirror waits for a restart lock: `syncagent status` on that host shows more")
+			add("note: a mirror waits for a restart lock: `syncagent status` on that host shows more")
 		} else {
-			lines = append(lines, "note: "+w.GetPrefix()+": "+w.GetWhy())
+			add("note: " + w.GetPrefix() + ": " + w.GetWhy())
 		}
 	}
-	return lines
+	return all
 }
 
 // Counted returns a number with its noun.

@@ -27,10 +27,10 @@ func WithoutQuotes(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 		if m.Mode != ModeTemplate {
 			continue
 		}
-		m.LastError = ""
+		m.LastError, m.Reason = "", nil
 		for _, a := range out.Alarms {
 			if a.Subject == m.Name {
-				a.Message = ""
+				a.Message, a.Reason, a.Deadline = "", nil, nil
 			}
 		}
 	}

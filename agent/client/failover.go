@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 )
@@ -110,7 +111,7 @@ func (c *Client) EachAgent() iter.Seq2[apiv1connect.KVClient, func()] {
 		}
 		for _, i := range c.from.inTurn() {
 			one := &http.Client{Transport: &failover{all: c.from.all[i : i+1]}, CheckRedirect: c.http.CheckRedirect}
-			kv := apiv1connect.NewKVClient(one, anyAgent, connect.WithReadMaxBytes(maxAnswer))
+			kv := apiv1connect.NewKVClient(one, anyAgent, connect.WithReadMaxBytes(maxAnswer), connect.WithInterceptors(reasons.ClientV010()))
 			if !yield(kv, func() { c.from.now.Store(i) }) {
 				return
 			}

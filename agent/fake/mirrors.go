@@ -55,8 +55,8 @@ func (NoMirrors) Stopped() []*apiv1.StoppedMirror { return nil }
 func (NoMirrors) SingleValues() map[string]string { return nil }
 
 // AskActivity implements fleet.Mirrors.
-func (NoMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (string, *apiv1.MirrorActivity) {
-	return "", nil
+func (NoMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (progress.Reason, *apiv1.MirrorActivity) {
+	return progress.Reason{}, nil
 }
 
 // AskUses implements fleet.Mirrors.

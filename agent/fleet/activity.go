@@ -13,7 +13,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/internal/progress"
-	"syncagent/internal/restartlock"
 )
 
 // The progress of a host decides a wait, but says little to a person. So a host is asked once more, when the result stands: why it waits,
@@ -49,7 +48,7 @@ func (h *hostProgress) interest() int {
 	switch {
 	case h.hasFailed():
 		return 2
-	case h.last.Fault == "":
+	case h.last.Fault.IsZero():
 		return 1
 	}
 	return 0
@@ -57,13 +56,13 @@ func (h *hostProgress) interest() int {
 
 // hasFailed reports whether the host has a fault of its own, and is not only held back. No other host has the output of its command.
 func (h *hostProgress) hasFailed() bool {
-	return h.last.Fault != "" && !progress.MentionsHeldBack(h.last.Fault)
+	return !h.last.Fault.IsZero() && !h.last.Fault.Held
 }
 
 // askWhyWaiting asks the hosts that are not done with a version that they have stored: why they wait, or what their failed command printed.
 func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 	q.askAbout(ctx, hosts, lastAnswer, func(h *hostProgress) []progress.PathVersion {
-		if h.last.Fault != "" && !h.hasFailed() {
+		if !h.last.Fault.IsZero() && !h.hasFailed() {
 			return nil
 		}
 		lacking := h.mirroredUpTo(progress.StageMirrored)
@@ -75,9 +74,9 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 	for _, h := range hosts {
 		switch output := h.activity.GetOutput(); {
 		case h.hasFailed() && output != "":
-			h.waiting, h.activity = "", &apiv1.MirrorActivity{Output: output, Scope: h.activity.GetScope()}
+			h.waiting, h.activity = progress.Reason{}, &apiv1.MirrorActivity{Output: output, Scope: h.activity.GetScope()}
 		case h.hasFailed():
-			h.waiting, h.activity = "", nil
+			h.waiting, h.activity = progress.Reason{}, nil
 		case h.activity.GetFailingHolder(): // a rollout has to know that
 		default:
 			h.activity = nil
@@ -122,11 +121,11 @@ func (h *hostProgress) mirroredUpTo(stage progress.Stage) (found []progress.Path
 
 // explanation returns what a caller may know of the answer to askAbout. Its texts need the right to read all that they may name.
 // A command can also print what is not in the store. So short of reading everything, only a caller that may deploy gets the output.
-func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting string, activity *apiv1.MirrorActivity) {
+func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting progress.Reason, activity *apiv1.MirrorActivity) {
 	mayRead := c.Control || c.MayRead(p, cmp.Or(h.activity.GetScope(), "/"))
-	waiting = restartlock.Narrow(h.waiting, func(lock string) bool { return c.Control || c.MayRead(p, lock) })
-	if waiting != "" && !mayRead {
-		waiting = progress.WaitsForTurn
+	waiting = h.waiting.Narrow(func(lock string) bool { return c.Control || c.MayRead(p, lock) })
+	if !waiting.IsZero() && !mayRead {
+		waiting = progress.Reason{Kind: progress.WaitOther, Withheld: true}
 	}
 	if h.activity == nil {
 		return waiting, nil

@@ -44,9 +44,9 @@ type countedMirrors struct {
 	asked *atomic.Int64
 }
 
-func (m countedMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (string, *apiv1.MirrorActivity) {
+func (m countedMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (progress.Reason, *apiv1.MirrorActivity) {
 	m.asked.Add(1)
-	return "a reason", nil
+	return progress.Reason{Kind: progress.WaitJustCome}, nil
 }
 
 // anyPeers can be embedded, unlike Peers, which has a method of its own name.
@@ -61,7 +61,7 @@ func (usualPatience) WithPatience(ctx context.Context, _ record.PublicKey, usual
 func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 	var asked atomic.Int64
 	q := &Querier{own: Responder{Mirrors: countedMirrors{asked: &asked}, Peers: usualPatience{}}}
-	fleetAt := func(stage progress.Stage, fault string) (hosts []*hostProgress) {
+	fleetAt := func(stage progress.Stage, fault progress.Reason) (hosts []*hostProgress) {
 		for range 3 * maxExplained {
 			last := progress.Progress{Of: []progress.Reached{{Stage: stage}}, Fault: fault}
 			hosts = append(hosts, &hostProgress{placed: []progress.PathVersion{{Path: "/a"}}, last: last})
@@ -69,17 +69,17 @@ func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 		return hosts
 	}
 
-	done := fleetAt(progress.StageTriggered, "")
+	done := fleetAt(progress.StageTriggered, progress.Reason{})
 	q.askActivity(t.Context(), done, progress.StageTriggered, true)
 	q.askActivity(t.Context(), done[:3], progress.StageTriggered, true)
 	if n := asked.Swap(0); n != 3 {
 		t.Errorf("%d questions after a success, want only the 3 of the small fleet", n)
 	}
 
-	canary := fleetAt(progress.StageStored, "mirror m: the check refused it")[:1]
-	held := fleetAt(progress.StageStored, "mirror m: "+progress.HeldBack+"web1 stopped it")
+	canary := fleetAt(progress.StageStored, progress.Fault("the check refused it"))[:1]
+	held := fleetAt(progress.StageStored, progress.Reason{Kind: progress.WaitStopped, Held: true, Host: "web1"})
 	q.askActivity(t.Context(), slices.Concat(held, canary), progress.StageTriggered, false)
-	if n := asked.Load(); n != maxExplained || canary[0].waiting == "" {
+	if n := asked.Load(); n != maxExplained || canary[0].waiting.IsZero() {
 		t.Errorf("%d questions after a failure, and the canary has said %q", n, canary[0].waiting)
 	}
 }

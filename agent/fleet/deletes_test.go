@@ -54,7 +54,7 @@ func (f *files) Ask([]progress.PathVersion) { time.Sleep(f.takes) }
 func (f *files) Progress(p progress.PathVersion, _ record.Version, _ bool) fleet.MirrorProgress {
 	switch {
 	case p.Path == f.left:
-		return fleet.MirrorProgress{Mirrored: true, Fault: "mirror site: refused"}
+		return fleet.MirrorProgress{Mirrored: true, Fault: progress.Fault("mirror site: refused")}
 	case strings.HasSuffix(p.Path, "1"):
 		return fleet.MirrorProgress{}
 	}

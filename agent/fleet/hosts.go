@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"syncagent/acl"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -195,6 +196,7 @@ func describe(h *apiv1.Host, answer []byte, err error, equal bool, own *apiv1.Ho
 		h.Error, h.State = "its answer cannot be read", apiv1.HostState_HOST_STATE_SILENT
 		return
 	}
+	reasons.FromV010(report, report.GetRevision() < revision)
 	h.Report = narrowed(report, func(string) bool { return true })
 	h.Report.Waiting = report.GetWaiting()
 	h.Report.LostS = report.GetLostS()

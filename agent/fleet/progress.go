@@ -14,6 +14,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
@@ -36,7 +37,7 @@ type hostProgress struct {
 	placed  []progress.PathVersion
 	last    progress.Progress // empty: nothing is known
 	err     error             // why nothing is known, or no more
-	waiting string            // why its files wait for other hosts
+	waiting progress.Reason   // why its files wait for other hosts
 	whole   bool              // placed is one write, and only its first path was asked for
 	asCopy  bool              // a path counts only if the host holds it and stays
 	limit   time.Duration     // of follow, with patience for a slow line; 0: none
@@ -117,7 +118,7 @@ func (q *Querier) ask(ctx context.Context, h *hostProgress, want progress.Stage)
 	done := q.confirmDeletes(ctx, h, placed, want)
 	all, err = q.askByName(ctx, h.key, done.rest(placed), want)
 	all.Of = done.merge(placed, all.Of)
-	stuck := all.Fault != "" && want != progress.StageNone
+	stuck := !all.Fault.IsZero() && want != progress.StageNone
 	if err != nil || stuck || !h.asCopy {
 		return all, err
 	}
@@ -137,7 +138,7 @@ func (q *Querier) askByName(ctx context.Context, host record.PublicKey, placed [
 			p, err = q.followMember(ctx, host, part, want)
 		}
 		all.Of, all.Fault = append(all.Of, p.Of...), cmp.Or(all.Fault, p.Fault)
-		if err != nil || all.Fault != "" && want != progress.StageNone { // then there is nothing to wait for
+		if err != nil || (!all.Fault.IsZero() && want != progress.StageNone) { // then there is nothing to wait for
 			return all, err
 		}
 	}
@@ -162,7 +163,7 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 		switch {
 		case err != nil:
 		case !answer.Stays && h.key != q.own.Self: // the caller has chosen to write here
-			nothing.Fault = faultLeaving
+			nothing.Fault = progress.Fault(faultLeaving)
 			return nothing, nil
 		case !slices.Contains(answer.Held, false):
 			return reached, nil
@@ -178,7 +179,7 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 func (q *Querier) followMember(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, want progress.Stage) (progress.Progress, error) {
 	hidden := func(p progress.PathVersion) bool { return !q.values.Store.Policy().MayReadPath(host, p.Path) }
 	last, err := q.own.Peers.Follow(ctx, host, placed, want)
-	for last.Fault == faultUnreadable && want != progress.StageNone && !slices.ContainsFunc(placed, hidden) && pause.For(ctx, progress.MaxPause) {
+	for last.Fault.Kind == progress.Unreadable && want != progress.StageNone && !slices.ContainsFunc(placed, hidden) && pause.For(ctx, progress.MaxPause) {
 		if next, failed := q.own.Peers.Follow(ctx, host, placed, want); failed == nil {
 			last = next
 		}
@@ -191,7 +192,7 @@ func (q *Querier) followSelf(ctx context.Context, placed []progress.PathVersion,
 	for began := time.Now(); ; {
 		p := q.own.Progress(q.own.Self, placed, want)
 		next := progress.NextLook(time.Since(began), len(placed))
-		if p.Fault != "" || p.Done(want) || !pause.For(ctx, next) {
+		if !p.Fault.IsZero() || p.Done(want) || !pause.For(ctx, next) {
 			return p
 		}
 	}
@@ -216,34 +217,43 @@ func (h *hostProgress) unmirrored() bool {
 	return len(h.last.Of) > 0 && !slices.ContainsFunc(h.last.Of, func(r progress.Reached) bool { return !r.Unmirrored })
 }
 
-// withoutPaths returns what stands for a fault that may name paths. Hosts send a fault only as text; of that, nothing but the name of
-// a host in the policy passes, and that a mirror is switched off.
-func withoutPaths(fault string, p *acl.Policy) string {
-	const why = "; syncagent status on that host shows why"
-	wait, _ := progress.ParseHeldBack(fault)
-	if _, known := p.KeyOf(wait.Host); known {
-		return progress.HeldBackBy + wait.Host + why
+// withoutPaths returns what stands for a fault that may name paths. Nothing passes but the name of a host in the policy that holds the
+// change back, and that a mirror is switched off.
+func withoutPaths(fault progress.Reason, p *acl.Policy) progress.Reason {
+	_, known := p.KeyOf(fault.Host)
+	switch {
+	case fault.Held && known:
+		return progress.Reason{Kind: progress.WaitStopped, Held: true, Host: fault.Host, Withheld: true}
+	case fault.SwitchedOff():
+		return progress.Reason{Kind: fault.Kind, Withheld: true}
 	}
-	if off := progress.SwitchedOff(fault); off != "" {
-		return "a mirror there: " + off
+	return progress.Reason{Kind: progress.Failed, Withheld: true}
+}
+
+// explain adds to the answer to a caller what holds the host up.
+func (h *hostProgress) explain(out *apiv1.HostProgress, c *access.Caller, p *acl.Policy) {
+	fault := h.last.Fault
+	if !fault.IsZero() && !c.Control && !c.MayRead(p, "/") {
+		fault = withoutPaths(fault, p)
 	}
-	return "a mirror or a trigger there fails" + why
+	waiting, activity := h.explanation(c, p)
+	out.Error, out.Waiting, out.Activity = fault.String(), waiting.Waiting(), activity
+	if h.removal.Path != "" {
+		out.Error = "the removal of " + h.removal.Path + " is not done: " + cmp.Or(out.Error, out.Waiting, "it has not taken effect there yet")
+		fault = cmp.Or(fault, progress.Reason{Kind: progress.Failed, Path: h.removal.Path, Cause: "its removal is not done"})
+	}
+	if h.err != nil && fault.IsZero() {
+		fault = progress.Reason{Kind: progress.NoAnswer, Cause: h.err.Error()}
+		out.Error = fault.String()
+	}
+	out.Reason, out.WaitReason = reasons.Message(fault), reasons.Message(waiting)
 }
 
 // message makes the answer to a caller. It has no version of paths that the caller may not read. What holds a host up can
 // name other paths of its mirrors, so only callers that may know all paths see it.
 func (h *hostProgress) message(c *access.Caller, p *acl.Policy) *apiv1.HostProgress {
-	out := &apiv1.HostProgress{Name: h.name, PeerId: h.key.String(), Unmirrored: h.unmirrored(), Error: h.last.Fault, Paths: int64(len(h.placed))}
-	if out.Error != "" && !c.Control && !c.MayRead(p, "/") {
-		out.Error = withoutPaths(out.Error, p)
-	}
-	out.Waiting, out.Activity = h.explanation(c, p)
-	if h.removal.Path != "" {
-		out.Error = "the removal of " + h.removal.Path + " is not done: " + cmp.Or(out.Error, out.Waiting, "it has not taken effect there yet")
-	}
-	if h.err != nil {
-		out.Error = cmp.Or(out.Error, h.err.Error())
-	}
+	out := &apiv1.HostProgress{Name: h.name, PeerId: h.key.String(), Unmirrored: h.unmirrored(), Paths: int64(len(h.placed))}
+	h.explain(out, c, p)
 	var shown record.Version
 	lowest := progress.StageTriggered
 	for i, r := range h.last.Of {
@@ -330,7 +340,7 @@ func (q *Querier) Rollout(ctx context.Context, r *connect.Request[apiv1.RolloutR
 	all.Wait()
 	if r.Msg.GetRemovals() {
 		behind := func(h *hostProgress) bool {
-			return h.err != nil || h.last.Fault != "" || !h.last.Done(progress.StageTriggered)
+			return h.err != nil || !h.last.Fault.IsZero() || !h.last.Done(progress.StageTriggered)
 		}
 		if err := q.checkRemovals(ctx, b.Prefix, slices.DeleteFunc(slices.Clone(hosts), behind)); err != nil {
 			return nil, err

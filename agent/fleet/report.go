@@ -10,10 +10,10 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/restartlock"
 	"syncagent/internal/text/printable"
 )
 
@@ -25,7 +25,9 @@ const (
 
 // Report returns the encoded HostReport of this agent, without the texts that the asking member may not see.
 func (o Responder) Report(asker record.PublicKey) []byte {
-	b, err := proto.Marshal(o.reportFor(asker))
+	r := o.reportFor(asker)
+	reasons.ToV010(r)
+	b, err := proto.Marshal(r)
 	if err != nil { // only for text that is not UTF-8
 		return nil
 	}
@@ -77,7 +79,7 @@ func (o Responder) report() *apiv1.HostReport {
 	r.Revision = revision
 	for _, m := range mirrors {
 		if m.GetLockWait() != "" && len(r.LockWaits) < maxHostAlarms {
-			r.LockWaits = append(r.LockWaits, &apiv1.LockWait{Prefix: m.GetPrefix(), Why: m.GetLockWait()})
+			r.LockWaits = append(r.LockWaits, &apiv1.LockWait{Prefix: m.GetPrefix(), Why: m.GetLockWait(), Reason: m.GetLockReason()})
 		}
 	}
 	alarms := o.Alarms.Messages()
@@ -101,6 +103,7 @@ func (o Responder) policyReport() *apiv1.HostReport {
 // forOthers returns an alarm with the prefix that it is about.
 func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 	out := &apiv1.Alarm{Code: a.GetCode(), Since: a.GetSince(), Hint: a.GetHint(), Subject: a.GetSubject(), Message: a.GetMessage(), Prefix: "/"}
+	out.Cause, out.Reason, out.Deadline = a.GetCause(), a.GetReason(), a.GetDeadline()
 	if out.GetCode() == alarmcode.MirrorOverdue && strings.HasPrefix(out.GetSubject(), "/") { // about a rollout, unless a mirror has that name
 		out.Prefix = out.GetSubject()
 	}
@@ -108,7 +111,7 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 		if out.Subject == m.GetName() {
 			out.Prefix = m.GetPrefix()
 			if m.GetMode() == api.ModeTemplate {
-				out.Message = ofTemplate(out.GetCode(), m)
+				out.Message, out.Reason, out.Deadline = ofTemplate(out.GetCode(), m), nil, nil
 			}
 			break
 		}
@@ -153,6 +156,21 @@ func narrowedPrefixes(all []string, mayRead func(prefix string) bool) []string {
 	return all
 }
 
+// narrowedText returns a text and its reason without what they say about a lock that the receiver may not read. If that leaves something
+// out, the text is made anew from the fields, and keeps only what precedes the words of the reason.
+func narrowedText(text string, m *apiv1.Reason, mayRead func(prefix string) bool) (string, *apiv1.Reason) {
+	whole := reasons.Of(m)
+	seen := whole.Narrow(mayRead)
+	if seen != whole {
+		before, _, found := strings.Cut(text, whole.String())
+		text = seen.String()
+		if found {
+			text = before + text
+		}
+	}
+	return shortText(text), reasons.Message(seen.Cleaned(shortText))
+}
+
 // narrowed returns a report without the texts that can name paths which its receiver may not read.
 func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.HostReport {
 	out := &apiv1.HostReport{
@@ -167,9 +185,13 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 		out.StoppedServices = append(out.StoppedServices, shortText(name))
 	}
 	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
-		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint())}
+		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint()), Cause: shortText(a.GetCause())}
 		if prefix, err := record.CleanPrefix(a.GetPrefix()); err == nil && mayRead(prefix) {
-			seen.Subject, seen.Message, seen.Prefix = shortText(a.GetSubject()), shortText(restartlock.Narrow(a.GetMessage(), mayRead)), prefix
+			seen.Subject, seen.Prefix = shortText(a.GetSubject()), prefix
+			seen.Message, seen.Reason = narrowedText(a.GetMessage(), a.GetReason(), mayRead)
+			if !seen.GetReason().GetWithheld() {
+				seen.Deadline = a.GetDeadline()
+			}
 		}
 		out.Alarms = append(out.Alarms, seen)
 	}
@@ -186,7 +208,8 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {
 		seen := &apiv1.LockWait{}
 		if prefix, err := record.CleanPrefix(w.GetPrefix()); w.GetPrefix() != "" && err == nil && mayRead(prefix) {
-			seen.Prefix, seen.Why = shortText(prefix), shortText(restartlock.Narrow(w.GetWhy(), mayRead))
+			seen.Prefix = shortText(prefix)
+			seen.Why, seen.Reason = narrowedText(w.GetWhy(), w.GetReason(), mayRead)
 		}
 		out.LockWaits = append(out.LockWaits, seen)
 	}

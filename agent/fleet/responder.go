@@ -46,10 +46,7 @@ type Responder struct {
 	NoPolicyHint func() string
 }
 
-const (
-	faultLeaving    = "it is leaving, so its copy does not count"
-	faultUnreadable = "its policy does not let it read all of this" // other releases send and expect this text
-)
+const faultLeaving = "it is leaving, so its copy does not count"
 
 // Progress returns how far this agent is with versions of paths. Hosts poll it, so it waits only for mirrors in other processes, and
 // only briefly. The asker may be this agent.
@@ -81,12 +78,12 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 			continue
 		}
 		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
-			out.Fault = cmp.Or(out.Fault, faultUnreadable)
+			out.Fault = cmp.Or(out.Fault, progress.Reason{Kind: progress.Unreadable})
 			continue
 		}
 		reached, fault, err := o.one(snap, placed, want, mayRead, behind)
 		if err != nil {
-			fault = "its store cannot be read" // it has an alarm
+			fault = progress.Fault("its store cannot be read") // it has an alarm
 		}
 		out.Of[i], out.Fault = reached, cmp.Or(out.Fault, fault)
 	}
@@ -108,25 +105,25 @@ func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.
 // one returns how far the agent is with one path, and what holds it up on the way to want.
 func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool,
 	behind func() (time.Duration, bool),
-) (r progress.Reached, fault string, err error) {
+) (r progress.Reached, fault progress.Reason, err error) {
 	shown, visible, err := snap.Shown(placed.Path)
 	if err != nil {
-		return r, "", err
+		return r, fault, err
 	}
 	r.Shown = shown
 	if !visible && shown == placed.Version && o.expiredEarly(snap, placed, behind) {
-		return r, "the value has expired there already: check its clock", nil
+		return r, progress.Fault("the value has expired there already: check its clock"), nil
 	}
 	stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version)
 	if err != nil || !stored {
-		return r, "", err
+		return r, fault, err
 	}
 	state := o.Mirrors.Progress(placed, r.Shown, visible)
 	r.Stage, r.Unmirrored = max(state.Stage, progress.StageStored), !state.Mirrored
 	if r.Stage < want || want == progress.StageNone {
 		fault = state.Fault
-		if state.Detail != "" && mayRead(state.DetailOf) {
-			fault = state.Detail
+		if fault.Path != "" && !mayRead(cmp.Or(state.Scope, "/")) {
+			fault = fault.Brief()
 		}
 	}
 	return r, fault, nil

@@ -47,7 +47,7 @@ func TestHostDoesNotConfirmAValueThatOnlyItsClockHasExpired(t *testing.T) {
 		}
 		for _, want := range []progress.Stage{progress.StageStored, progress.StageTriggered} {
 			got := s.own.Progress(asker, []progress.PathVersion{{Path: "/p", Version: version}}, want)
-			if got.Done(want) != c.confirmed || (got.Fault == "") != c.confirmed {
+			if got.Done(want) != c.confirmed || (got.Fault.IsZero()) != c.confirmed {
 				t.Errorf("%s, stage %d: %+v", c.name, want, got)
 			}
 		}

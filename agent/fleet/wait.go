@@ -399,7 +399,7 @@ func (g *goal) reached() bool {
 // final reports whether waiting cannot change the answer any more.
 func (g *goal) final() bool {
 	return g.reached() || !slices.ContainsFunc(g.of, func(h *hostProgress) bool {
-		return !h.counts(g.stage) && !h.idle(g.stage) && h.last.Fault == ""
+		return !h.counts(g.stage) && !h.idle(g.stage) && h.last.Fault.IsZero()
 	})
 }
 

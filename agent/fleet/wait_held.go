@@ -25,10 +25,10 @@ func (q *Querier) followHeld(ctx context.Context, hosts []*hostProgress, want pr
 		return
 	}
 	end := time.Now().Add(patience)
-	held := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return !progress.MentionsHeldBack(h.last.Fault) })
+	held := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return !h.last.Fault.Held })
 	askAll(ctx, held, done, func(ctx context.Context, h *hostProgress) (progress.Progress, error) {
 		last, err := h.last, h.err
-		for progress.MentionsHeldBack(last.Fault) && time.Now().Before(end) && pause.For(ctx, heldPause) {
+		for last.Fault.Held && time.Now().Before(end) && pause.For(ctx, heldPause) {
 			last, err = q.askWithinLimit(ctx, h, want)
 		}
 		return last, err
@@ -42,11 +42,10 @@ func (g *goal) onlyStoppedByPassed() (only bool) {
 		passed[h.name] = h.counts(g.stage)
 	}
 	for _, h := range g.of {
-		if h.last.Fault == "" {
+		if h.last.Fault.IsZero() {
 			continue
 		}
-		wait, held := progress.ParseHeldBack(h.last.Fault)
-		if !held || wait.Kind != progress.WaitStopped || !passed[wait.Host] {
+		if by := h.last.Fault.StoppedBy(); by == "" || !passed[by] {
 			return false
 		}
 		only = true

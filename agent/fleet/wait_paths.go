@@ -119,7 +119,7 @@ func (q *Querier) tallyPaths(ctx context.Context, g goal, end time.Time, found b
 		if found {
 			q.creditStopped(ctx, t, asked)
 		}
-		working := slices.ContainsFunc(asked, func(h *hostProgress) bool { return h.last.Fault == "" })
+		working := slices.ContainsFunc(asked, func(h *hostProgress) bool { return h.last.Fault.IsZero() })
 		if late || !working && len(t.settled) == before {
 			return t
 		}
@@ -142,7 +142,7 @@ func (q *Querier) creditStopped(ctx context.Context, t *pathTally, hosts []*host
 	ctx, cancel := context.WithTimeout(ctx, timeForLastLook(ctx))
 	defer cancel()
 	for _, h := range hosts {
-		if h.last.Fault == "" || !t.awaitsHost(h) {
+		if h.last.Fault.IsZero() || !t.awaitsHost(h) {
 			continue
 		}
 		d := q.doubtOf(ctx, h.key, q.own.reportFor(q.own.Self), t.stage)

@@ -35,11 +35,11 @@ func (n *farNetwork) Follow(ctx context.Context, peer record.PublicKey, of []pro
 		if !pause.For(ctx, n.delay) {
 			return p, ctx.Err()
 		}
-		mirrored, p.Fault = "/db", n.fault
+		mirrored, p.Fault = "/db", progress.Fault(n.fault)
 	}
 	for _, placed := range of {
 		r := progress.Reached{Stage: progress.StageStored, Unmirrored: placed.Path != mirrored}
-		if !r.Unmirrored && p.Fault == "" {
+		if !r.Unmirrored && p.Fault.IsZero() {
 			r.Stage = progress.StageMirrored
 		}
 		p.Of = append(p.Of, r)

@@ -112,7 +112,7 @@ type laggingNetwork struct {
 
 func (n *laggingNetwork) Follow(context.Context, record.PublicKey, []progress.PathVersion, progress.Stage) (progress.Progress, error) {
 	if time.Now().Before(n.until) {
-		return progress.Progress{Of: []progress.Reached{{}}, Fault: "its policy does not let it read all of this"}, nil
+		return progress.Progress{Of: []progress.Reached{{}}, Fault: progress.Reason{Kind: progress.Unreadable}}, nil
 	}
 	return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}}, nil
 }
@@ -133,9 +133,11 @@ func TestWaitGivesAHostTimeToGetTheNewestPolicy(t *testing.T) {
 }
 
 func TestG7_NarrowCallerLearnsOnlyWhichHostHoldsAChangeBack(t *testing.T) {
-	for fault, want := range map[string]string{
-		"mirror hush: held back: db1 stopped it: /hush/key": "held back by db1;",
-		"mirror hush: held back: /hush/key":                 "a mirror or a trigger there fails;",
+	for fault, want := range map[progress.Reason]string{
+		{Kind: progress.WaitStopped, Held: true, Mirror: "hush", Host: "db1", Cause: "/hush/key", Step: 1, Path: "/hush/key"}: "held back by db1;",
+		{Kind: progress.WaitStopped, Held: true, Mirror: "hush", Host: "hush"}:                                                "a mirror or a trigger there fails;",
+		{Kind: progress.WaitOther, Held: true, Mirror: "hush", Cause: "/hush/key"}:                                            "a mirror or a trigger there fails;",
+		{Kind: progress.Paused, Mirror: "hush"}:                                                                               "a mirror there: it is paused",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newHost(t, &leavingNetwork{answer: progress.Progress{Fault: fault}})
@@ -144,7 +146,7 @@ func TestG7_NarrowCallerLearnsOnlyWhichHostHoldsAChangeBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := answer.Msg.GetHosts()[1].GetError(); !strings.HasPrefix(got, want) || strings.Contains(got, "hush") {
+			if got := answer.Msg.GetHosts()[1]; !strings.HasPrefix(got.GetError(), want) || strings.Contains(got.String(), "hush") {
 				t.Errorf("%q, want %q", got, want)
 			}
 		})
@@ -158,7 +160,7 @@ type tellingNetwork struct {
 }
 
 func (n *tellingNetwork) Follow(_ context.Context, _ record.PublicKey, placed []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
-	p := progress.Progress{Of: make([]progress.Reached, len(placed)), Fault: "mirror hush: /srv/hush/key is no file"}
+	p := progress.Progress{Of: make([]progress.Reached, len(placed)), Fault: progress.Fault("mirror hush: /srv/hush/key is no file")}
 	for i := range p.Of {
 		p.Of[i] = progress.Reached{Stage: progress.StageStored, Shown: n.shown}
 	}
@@ -318,7 +320,9 @@ func (n *repairedNetwork) Follow(ctx context.Context, host record.PublicKey, _ [
 		return n.canary, nil
 	}
 	if time.Now().Before(n.until.Add(time.Duration(i) * time.Second)) {
-		return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: "mirror tls: held back: db1 stopped it: the probe failed"}, nil
+		return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: progress.Reason{
+			Kind: progress.WaitStopped, Held: true, Mirror: "tls", Host: "db1", Cause: "the probe failed",
+		}}, nil
 	}
 	pause.For(ctx, 20*time.Second) // its own probe
 	return progress.Progress{Of: []progress.Reached{{Stage: progress.StageTriggered}}}, ctx.Err()
@@ -326,7 +330,7 @@ func (n *repairedNetwork) Follow(ctx context.Context, host record.PublicKey, _ [
 
 func TestWaitOutlastsTheStopOfAHostThatHasPassed(t *testing.T) {
 	passed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageTriggered}}}
-	failed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: "mirror tls: the probe failed"}
+	failed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: progress.Fault("mirror tls: the probe failed")}
 	for name, c := range map[string]struct {
 		canary      progress.Progress
 		stop, limit time.Duration

@@ -44,7 +44,7 @@ func ask(ctx context.Context, network Network, ownPath string, h otherHost) *res
 	switch {
 	case err != nil || len(p.Of) != 2:
 		return nil
-	case p.Fault != "": // without Asker, the answer cannot confirm this host's request
+	case !p.Fault.IsZero(): // without Asker, the answer cannot confirm this host's request
 		return &restartlock.Answer{Own: p.Of[1].Shown}
 	}
 	return &restartlock.Answer{Asker: p.Of[0].Shown, Own: p.Of[1].Shown}

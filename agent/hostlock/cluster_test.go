@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"syncagent/acl"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/progress"
@@ -48,7 +49,7 @@ type host struct {
 	locks   *Locks // nil while its agent is off
 	stop    func() // ends its agent, which saves nothing then
 	mirrors []Mirror
-	denied  map[string]string
+	denied  map[string]progress.Reason
 }
 
 // newCluster returns two hosts whose agents are off.
@@ -109,7 +110,7 @@ func (h *host) start() {
 		File: h.file, Store: h, Network: h, Log: slog.New(slog.DiscardHandler),
 		AwaitCatchUp: func(context.Context) bool { return true },
 		Mirrors:      func() (all []Mirror) { h.change(func() { all = h.mirrors }); return all },
-		SetDenied:    func(messages map[string]string) { h.change(func() { h.denied = messages }) },
+		SetDenied:    func(denied map[string]progress.Reason) { h.change(func() { h.denied = denied }) },
 	})
 	ctx, cancel := context.WithCancel(h.t.Context())
 	var running sync.WaitGroup
@@ -155,7 +156,7 @@ func (h *host) mustGet() *apiv1.LockAnswer {
 func (h *host) mustWait(why string) *apiv1.LockAnswer {
 	h.t.Helper()
 	answer := h.want()
-	if answer.GetGranted() || !strings.Contains(answer.GetWhy(), why) {
+	if answer.GetGranted() || !strings.Contains(reasons.Of(answer.GetReason()).String(), why) {
 		h.t.Fatalf("%s got %v, but should wait with %q", h.name, answer, why)
 	}
 	return answer
@@ -193,7 +194,7 @@ func (h *host) Ask(ctx context.Context, key record.PublicKey, of []progress.Path
 	for i, asked := range of {
 		p.Of[i].Shown = snap.last(asked.Path).Version
 		if !locks.VouchesFor(asked.Path, p.Of[i].Shown) {
-			p.Fault = "it has yet to write its value"
+			p.Fault = progress.Fault("it has yet to write its value")
 		}
 	}
 	return p, nil

@@ -20,7 +20,7 @@
 //
 // # Which function decides a wait
 //
-// A line of `syncagent status` about a lock begins in one of these ways. Package restartlock writes the first three.
+// A line of `syncagent status` about a lock begins in one of these ways. Package restartlock makes the reasons of the first three.
 //
 //	HOST blocks the restart lock ...            restartlock.Decide, called by rounds.decide, or by rounds.forecast if no mirror wants the
 //	                                            lock yet. Until this host has first exchanged values with the others: rounds.meet

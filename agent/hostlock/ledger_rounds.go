@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
 )
@@ -72,7 +73,7 @@ func (b *ledger) noteRound(prefix string, r roundResult) {
 		l.version, l.since, l.others = r.version, r.version.HLC.Time(), r.others
 		l.why, l.blockedByOther = r.blocker.Explain(prefix), r.blocker.Lasts()
 		if r.asked {
-			l.forecast = ""
+			l.forecast = progress.Reason{}
 		}
 		if r.took {
 			l.held = true
@@ -91,7 +92,7 @@ func (b *ledger) noteHindered(prefix, cause, detail string) {
 }
 
 // noteDenied records that the policy does not let this host take part in a lock.
-func (b *ledger) noteDenied(prefix, why string) {
+func (b *ledger) noteDenied(prefix string, why progress.Reason) {
 	b.update(prefix, func(l *lock) {
 		l.apply(rightsMissing)
 		l.why = why
@@ -120,7 +121,7 @@ func (b *ledger) update(prefix string, change func(*lock)) {
 	before := *l
 	change(l)
 	if l.why != before.why {
-		b.log.Debug("the reason of a wait for a restart lock has changed", "lock", prefix, "reason", l.why)
+		b.log.Debug("the reason of a wait for a restart lock has changed", "lock", prefix, "reason", l.why.String())
 	}
 	if l.state != before.state || l.held != before.held || l.why != before.why {
 		close(b.changed)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
@@ -104,15 +105,16 @@ func (b *ledger) answer(prefix string, r *apiv1.LockRequest, purpose *Purpose) (
 	u.hasFailed = u.mayBeDown() && (u.hasFailed || u.fails)
 	answer := &apiv1.LockAnswer{Granted: granted, Grant: u.grant}
 	if !granted {
-		answer.Why, answer.Blocked = l.why, l.blockedByOther
+		answer.Reason, answer.Blocked = reasons.Message(l.why), l.blockedByOther
 	}
 	if keptOut {
-		answer.Why = restartlock.Hindered(prefix, "another mirror of this host has it until its commands and its probe have ended", "")
+		const cause = "another mirror of this host has it until its commands and its probe have ended"
+		answer.Reason = reasons.Message(restartlock.Hindered(prefix, cause, ""))
 	}
 	err = b.save()
 	if err != nil && !before.mayBeDown() { // the file lacks this user, so a crash would give the lock back while its command runs
 		u.apply(saveFailed)
-		answer = &apiv1.LockAnswer{Why: restartlock.Hindered(prefix, "it cannot record the lock", err.Error())}
+		answer = &apiv1.LockAnswer{Reason: reasons.Message(restartlock.Hindered(prefix, "it cannot record the lock", err.Error()))}
 	}
 	return answer, b.changed, nil
 }

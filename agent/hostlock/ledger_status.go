@@ -6,6 +6,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
 
@@ -28,8 +29,8 @@ func (b *ledger) Note(m *apiv1.Mirror) string {
 			return "this host has held the restart lock " + prefix + " since before its agent started" + until
 		case i >= 0:
 			return "this host has held the restart lock " + prefix + " since " + l.since.UTC().Format(time.RFC3339) + until
-		case l.forecast != "" && m.GetRestartLock() == prefix && m.GetLockWait() == "":
-			return l.forecast
+		case !l.forecast.IsZero() && m.GetRestartLock() == prefix && m.GetLockWait() == "":
+			return l.forecast.String()
 		}
 	}
 	return ""
@@ -87,17 +88,17 @@ func (b *ledger) OthersOfAny() (hosts []record.PublicKey) {
 	return hosts
 }
 
-// denials returns the locks that this host needs but for which the policy gives it no rights: the message of an alarm, by prefix.
-func (b *ledger) denials() map[string]string {
+// denials returns the locks that this host needs but for which the policy gives it no rights: the reason for an alarm, by prefix.
+func (b *ledger) denials() map[string]progress.Reason {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	messages := map[string]string{}
+	denied := map[string]progress.Reason{}
 	for prefix, l := range b.byPrefix {
 		if l.state == lockDenied && (l.mirrored || len(l.users) > 0) {
-			messages[prefix] = l.why
+			denied[prefix] = l.why
 		}
 	}
-	return messages
+	return denied
 }
 
 // hasSeen reports whether the last round of a lock has seen a version of this host's value. If not, it starts the next round. The function

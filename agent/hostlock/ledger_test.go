@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/progress"
 )
 
 const (
@@ -74,7 +75,7 @@ func TestG17_LockThatCannotBeRecordedIsNotGranted(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
 	b := startLedger(filepath.Join(dir, "locks.json"))
 	b.take()
-	if answer := b.want(t); answer.GetGranted() || !strings.Contains(answer.GetWhy(), "cannot record the lock") {
+	if answer := b.want(t); answer.GetGranted() || !strings.Contains(answer.GetReason().GetCause(), "cannot record the lock") {
 		t.Errorf("got %v without the file", answer)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -89,7 +90,7 @@ func TestLedgerLogsEachNewReasonOfAWaitOnce(t *testing.T) {
 	var log strings.Builder
 	b := startLedger(filepath.Join(t.TempDir(), "locks.json"))
 	b.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	deny := func(why string) func() { return func() { b.noteDenied(testLock, why) } }
+	deny := func(why string) func() { return func() { b.noteDenied(testLock, progress.Fault(why)) } }
 	for i, step := range []struct {
 		do     func()
 		reason string // as the log writes it; empty: no line

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
 	"syncagent/internal/sys/statefile"
@@ -132,7 +133,7 @@ func TestHostWithoutRightsWaitsAndRaisesAnAlarm(t *testing.T) {
 		web1.start()
 		answer := web1.mustWait("the policy does not let it take part")
 		web1.change(func() {
-			if web1.denied[testLock] != answer.GetWhy() {
+			if web1.denied[testLock] != reasons.Of(answer.GetReason()) {
 				t.Errorf("the alarms are %q", web1.denied)
 			}
 		})

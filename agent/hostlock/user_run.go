@@ -5,8 +5,10 @@ import (
 	"log/slog"
 	"time"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
+	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/sys/pause"
 )
@@ -48,7 +50,8 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 	}
 	var told *apiv1.LockRequest
 	var toldAt time.Time
-	granted, logged := false, ""
+	var granted bool
+	var logged progress.Reason
 	for {
 		r := &apiv1.LockRequest{Prefix: u.prefix, Journal: o.Journal()}
 		r.Need, r.Fails = u.need(o.Use)
@@ -63,10 +66,10 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 			granted = u.noteAnswer(r.GetNeed(), answer, err)
 			told, toldAt = r, time.Now()
 		}
-		if why := u.Wait(); why != logged && why != restartlock.Asking(u.prefix) && ctx.Err() == nil {
+		if why := u.Wait(); why != logged && why.Kind != progress.LockAsking && ctx.Err() == nil {
 			logged = why
-			if why != "" {
-				o.Log.Info("a command waits", "reason", why)
+			if !why.IsZero() {
+				o.Log.Info("a command waits", "reason", why.String())
 			}
 		}
 		next := lookInterval
@@ -103,7 +106,7 @@ func (u *User) need(look func() restartlock.Use) (need apiv1.LockRequest_Need, f
 		need = apiv1.LockRequest_NEED_SKIP
 	case rests && use == restartlock.Use{}:
 		need = apiv1.LockRequest_NEED_DONE
-		u.granted, u.used, u.commandWaits, u.why = false, false, false, ""
+		u.granted, u.used, u.commandWaits, u.why = false, false, false, progress.Reason{}
 	case u.commandWaits, u.changeDue:
 		need = apiv1.LockRequest_NEED_WANT
 	}
@@ -119,7 +122,7 @@ func (u *User) noteAnswer(need apiv1.LockRequest_Need, answer *apiv1.LockAnswer,
 		u.why = restartlock.Hindered(u.prefix, "its agent cannot be asked", kv.ErrorOf(err).Message)
 		return u.granted
 	}
-	u.why, u.grant = answer.GetWhy(), answer.GetGrant()
+	u.why, u.grant = reasons.Of(answer.GetReason()), answer.GetGrant()
 	if need == apiv1.LockRequest_NEED_SKIP {
 		u.skip = skipTransitions.after(u.skip, agentHeard)
 	}

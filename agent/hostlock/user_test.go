@@ -47,7 +47,7 @@ func TestG17_UserTakesTheLockForACommandAndGivesItBack(t *testing.T) {
 		})
 		u.MayRun()
 		time.Sleep(10 * time.Second)
-		if u.MayRun() || !u.IsRefused() || !strings.HasPrefix(u.Wait(), "web2 blocks") {
+		if u.MayRun() || !u.IsRefused() || !strings.HasPrefix(u.Wait().String(), "web2 blocks") {
 			t.Fatalf("another host has the lock, and the user says %q", u.Wait())
 		}
 		web2.request(apiv1.LockRequest_NEED_DONE)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/agent/alarm"
+	"syncagent/agent/api/reasons"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
@@ -26,61 +28,58 @@ var faultCodes = []string{
 // restartTime is how long a service may be away before that is an alarm.
 const restartTime = stall.Limit
 
-// alarmTexts are the messages of alarms, by code and name of the mirror. Under causesKey it has the causes of their states.
-type alarmTexts map[string]map[string]string
+// mirrorAlarms are alarms by their codes and the names of their mirrors.
+type mirrorAlarms map[string]map[string]alarm.Alarm
 
-const causesKey = ""
-
-func (t alarmTexts) add(code, name, message string) {
-	if message == "" {
+// add does nothing for an alarm without a message.
+func (all mirrorAlarms) add(code, name string, a alarm.Alarm) {
+	if a.Message == "" {
 		return
 	}
-	if t[code] == nil {
-		t[code] = map[string]string{}
+	if all[code] == nil {
+		all[code] = map[string]alarm.Alarm{}
 	}
-	t[code][name] = message
+	all[code][name] = a
 }
 
 // addState adds what the state of a mirror means. While it writes changes the outcome is not known, so what was true before stays.
-func (t alarmTexts) addState(name string, state mirror.State, why, because string, before alarmTexts) {
+func (all mirrorAlarms) addState(m *state, before mirrorAlarms) {
+	name, why, because := m.status.GetName(), m.status.GetLastError(), m.status.GetCause()
 	if because == alarmcode.CauseStalled {
-		t.add(alarmcode.MirrorStalled, name, why)
+		all.add(alarmcode.MirrorStalled, name, alarm.Alarm{Message: why})
 		return
 	}
 	if because == alarmcode.CauseTurn { // while backends come and go, the mirror may never be ok
 		return
 	}
-	if state == mirror.StateSyncing {
-		because = before[causesKey][name]
-	}
-	t.add(causesKey, name, because)
 	why = strings.TrimPrefix(why, "mirror "+name+": ") // an alarm is shown after the name
 	for bad, code := range stateAlarms {
-		switch state {
+		switch m.word() {
 		case bad:
-			t.add(code, name, cmp.Or(why, string(state)))
+			all.add(code, name, alarm.Alarm{Message: cmp.Or(why, string(bad)), Cause: because, Reason: reasons.Of(m.status.GetReason())})
 		case mirror.StateSyncing:
-			t.add(code, name, before[code][name])
+			all.add(code, name, before[code][name])
 		}
 	}
 }
 
 // alarmsOf returns what is wrong with mirrors. Before is its last result.
-func alarmsOf(mirrors []state, before alarmTexts, now time.Time) alarmTexts {
-	found := alarmTexts{}
+func alarmsOf(mirrors []state, before mirrorAlarms, now time.Time) mirrorAlarms {
+	found := mirrorAlarms{}
 	for _, m := range mirrors {
-		name, why := m.status.GetName(), m.status.GetLastError()
+		name := m.status.GetName()
 		if !m.gone.IsZero() && now.Sub(m.gone) > restartTime {
-			found.add(alarmcode.MirrorGone, name, why)
+			found.add(alarmcode.MirrorGone, name, alarm.Alarm{Message: m.status.GetLastError(), Reason: reasons.Of(m.status.GetReason())})
 		}
-		found.addState(name, m.word(), why, m.status.GetCause(), before)
+		found.addState(&m, before)
 		for code, fault := range m.faults {
-			found.add(code, name, fault)
+			found.add(code, name, alarm.Alarm{Message: fault})
 		}
-		held, because := alarmcode.MirrorHeld, found[causesKey][name]
-		wasStopped := found[held][name] != "" && (because == alarmcode.CauseStopped || because == alarmcode.CauseServices)
-		if waits := m.status.GetWaits(); wasStopped && waits != "" { // do not blame a value that is gone
-			found.add(held, name, mirror.HeldBack+mirror.WaitsForTurn+waits)
+		held := found[alarmcode.MirrorHeld][name]
+		wasStopped := held.Cause == alarmcode.CauseStopped || held.Cause == alarmcode.CauseServices
+		if waits := reasons.Of(m.status.GetWaitReason()); wasStopped && !waits.IsZero() { // do not blame a value that is gone
+			held.Message, held.Reason = "held back: "+mirror.WaitsForTurn+waits.String(), waits
+			found.add(alarmcode.MirrorHeld, name, held)
 		}
 	}
 	return found
@@ -91,10 +90,10 @@ func (s *Set) updateAlarms() {
 	s.services.endSilent(time.Now())
 	now := alarmsOf(s.states(), s.raised, time.Now())
 	for _, code := range slices.Concat(faultCodes, []string{alarmcode.MirrorGone, alarmcode.MirrorStalled}) {
-		s.o.Alarms.Replace(code, s.keeper.addDeadlines(code, now[code]))
+		s.o.Alarms.ReplaceWith(code, s.keeper.addDeadlines(code, now[code]))
 	}
 	for _, code := range stateAlarms {
-		s.o.Alarms.ReplaceFor(now[causesKey], code, s.keeper.addDeadlines(code, now[code]))
+		s.o.Alarms.ReplaceWith(code, s.keeper.addDeadlines(code, now[code]))
 	}
 	s.raised = now
 }

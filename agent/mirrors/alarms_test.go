@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
@@ -41,7 +42,7 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 		t.Fatal("none failed")
 	}
 	found := alarmsOf([]state{m.state()}, nil, time.Now())
-	if why := found[alarmcode.TriggerFailed]["m"]; why == "" || strings.Contains(why, "yes") {
+	if why := found[alarmcode.TriggerFailed]["m"].Message; why == "" || strings.Contains(why, "yes") {
 		t.Errorf("it must be there without the command, which can hold a secret: %q", why)
 	}
 }
@@ -49,13 +50,16 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 // While a mirror writes a change, the alarm about the change before it stays.
 func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 	t.Parallel()
-	before, now, after := alarmTexts{}, alarmTexts{}, alarmTexts{}
-	before.addState("m", mirror.StateIncomplete, "a file is in the way", "", nil)
-	now.addState("m", mirror.StateSyncing, "", "", before)
-	if got := now[alarmcode.MirrorIncomplete]["m"]; got != "a file is in the way" {
+	before, now, after := mirrorAlarms{}, mirrorAlarms{}, mirrorAlarms{}
+	in := func(word mirror.State, why string) *state {
+		return &state{status: &apiv1.Mirror{Name: "m", State: string(word), LastError: why}}
+	}
+	before.addState(in(mirror.StateIncomplete, "a file is in the way"), nil)
+	now.addState(in(mirror.StateSyncing, ""), before)
+	if got := now[alarmcode.MirrorIncomplete]["m"].Message; got != "a file is in the way" {
 		t.Errorf("the message is %q", got)
 	}
-	after.addState("m", mirror.StateOK, "", "", now)
+	after.addState(in(mirror.StateOK, ""), now)
 	if len(after) > 0 {
 		t.Errorf("alarms of a mirror that is well: %v", after)
 	}
@@ -63,10 +67,10 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 
 func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	t.Parallel()
-	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: alarmcode.CauseStopped, LastError: mirror.HeldBack + "web1 stopped it"}
-	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), Waits: "web1 is trying it"}
+	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: alarmcode.CauseStopped, LastError: "held back: web1 stopped it"}
+	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), WaitReason: &apiv1.Reason{Kind: string(progress.WaitTrying), Host: "web1"}}
 	now := alarmsOf([]state{{status: waits}}, alarmsOf([]state{{status: held}}, nil, time.Now()), time.Now())
-	if got := now[alarmcode.MirrorHeld]["m"]; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is trying it") {
+	if got := now[alarmcode.MirrorHeld]["m"].Message; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is testing") {
 		t.Errorf("the message is %q", got)
 	}
 }
@@ -159,9 +163,9 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // An alarm is printed after the name of its mirror, so its message does not repeat the name.
 func TestAlarmNamesItsMirrorOnce(t *testing.T) {
 	t.Parallel()
-	found := alarmTexts{}
-	found.addState("/srv/a", mirror.StateHeld, "mirror /srv/a: too many files", "", nil)
-	if got := found[alarmcode.MirrorHeld]["/srv/a"]; got != "too many files" {
+	found := mirrorAlarms{}
+	found.addState(&state{status: &apiv1.Mirror{Name: "/srv/a", State: string(mirror.StateHeld), LastError: "mirror /srv/a: too many files"}}, nil)
+	if got := found[alarmcode.MirrorHeld]["/srv/a"].Message; got != "too many files" {
 		t.Errorf("the message is %q", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -177,7 +178,8 @@ func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
 	return &apiv1.Mirror{
 		Name: title, Prefix: s.Prefix, Dir: s.Dir, Mode: mode, State: string(s.State),
 		Files: int64(s.Files), Pending: int64(s.Pending), LastError: s.LastError, LastOutput: s.LastOutput, Replaced: s.Replaced,
-		Notes: s.Notes, Waits: s.Waits, Unchecked: s.Unchecked, Cause: s.Cause, Rollouts: takesRollouts(mode),
+		Notes: s.Notes, Waits: s.Waits.String(), Unchecked: s.Unchecked, Cause: s.Cause, Rollouts: takesRollouts(mode),
+		Reason: reasons.Message(s.Reason), WaitReason: reasons.Message(s.Waits), Probing: s.Probing,
 	}
 }
 
@@ -234,7 +236,7 @@ func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.Mir
 			one.ConfirmChange(change)
 		}
 		r.Changes = int64(len(change) + one.Confirm(mirror.HoldEdits))
-		if c.GetSkipLock() && one.lock != nil && (r.GetChanges()+r.GetRemovals() > 0 || one.lockWait() != "") {
+		if c.GetSkipLock() && one.lock != nil && (r.GetChanges()+r.GetRemovals() > 0 || !one.lockWait().IsZero()) {
 			one.lock.Skip()
 			one.SkipCheck()
 			r.SkippedLock = true

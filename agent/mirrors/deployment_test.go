@@ -289,7 +289,7 @@ func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
 			w.must(err)
 			for _, h := range w.started() {
 				p, _ := h.follow(w.t.Context(), h.key, []progress.PathVersion{staged}, progress.StageTriggered)
-				if good := logo != "bad"; (p.Of[0].Stage == progress.StageTriggered) != good || (p.Fault == "") != good {
+				if good := logo != "bad"; (p.Of[0].Stage == progress.StageTriggered) != good || (p.Fault.IsZero()) != good {
 					w.t.Errorf("logo %s: %+v on %s", logo, p, h)
 				}
 			}

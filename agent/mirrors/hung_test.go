@@ -45,7 +45,7 @@ func TestOnlyMirrorsOnAHungMountWaitForIt(t *testing.T) {
 		}
 		for _, one := range set.last().list {
 			found := alarmsOf([]state{one.state()}, nil, time.Now())
-			if healthy := one.title == "local"; one.runs() != healthy || (found[alarmcode.MirrorStalled][one.title] == "") != healthy {
+			if healthy := one.title == "local"; one.runs() != healthy || (found[alarmcode.MirrorStalled][one.title].Message == "") != healthy {
 				t.Errorf("%s runs: %t, with the alarms %v", one.title, one.runs(), found)
 			}
 		}
@@ -85,7 +85,7 @@ func TestFilesDoNotWaitForTriggersOnAHungMount(t *testing.T) {
 		}
 		one := set.now.list[0]
 		found := alarmsOf([]state{one.state()}, nil, time.Now())
-		if !one.runs() || one.triggers.Empty() || !strings.Contains(found[alarmcode.TriggerFiles]["/p"], stall.ErrHangs.Error()) {
+		if !one.runs() || one.triggers.Empty() || !strings.Contains(found[alarmcode.TriggerFiles]["/p"].Message, stall.ErrHangs.Error()) {
 			t.Errorf("it runs: %t, and owes no commands: %t, with the alarms %v", one.runs(), one.triggers.Empty(), found)
 		}
 		close(answers)

@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
@@ -255,16 +257,17 @@ func (f *keptFiles) deadline() (first time.Time) {
 // stopAlarms are those that a mirror has while a change is stopped.
 var stopAlarms = []string{alarmcode.MirrorHeld, alarmcode.MirrorIncomplete, alarmcode.MirrorOverdue, alarmcode.TriggerFailed}
 
-// addDeadlines returns the messages of an alarm, by mirror, with what this host cannot promise. A new host needs the block of a version,
+// addDeadlines returns the alarms of a code, by mirror, with what this host cannot promise. A new host needs the block of a version,
 // and a writer without that mirror drops the block when it compacts.
-func (k *keeper) addDeadlines(code string, messages map[string]string) map[string]string {
+func (k *keeper) addDeadlines(code string, alarms map[string]alarm.Alarm) map[string]alarm.Alarm {
 	if !slices.Contains(stopAlarms, code) {
-		return messages
+		return alarms
 	}
-	dated := maps.Clone(messages)
+	dated := maps.Clone(alarms)
 	for name, deadline := range *k.deadlines.Load() {
-		if dated[name] != "" && !deadline.IsZero() {
-			dated[name] += "; after " + api.UTC(deadline) + " a new host may not get the last good files"
+		if a, raised := dated[name]; raised && !deadline.IsZero() {
+			a.Message, a.Deadline = a.Message+reasons.Deadline(deadline), deadline
+			dated[name] = a
 		}
 	}
 	return dated

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
@@ -149,9 +150,9 @@ func TestAlarmOfWavesNamesTheDeadlineForNewHosts(t *testing.T) {
 		b, m := newKeeperBench(t), refusingMirror()
 		m.gate = gate
 		b.looks(1, m)
-		got := b.addDeadlines(alarmcode.MirrorIncomplete, map[string]string{"app": "refused"})["app"]
-		if strings.HasPrefix(got, "refused; after 2030-01-08") != (gate != nil) {
-			t.Errorf("waves %t: %s", gate != nil, got)
+		got := b.addDeadlines(alarmcode.MirrorIncomplete, map[string]alarm.Alarm{"app": {Message: "refused"}})["app"]
+		if strings.HasPrefix(got.Message, "refused; after 2030-01-08") != (gate != nil) || got.Deadline.IsZero() != (gate == nil) {
+			t.Errorf("waves %t: %+v", gate != nil, got)
 		}
 	}
 }

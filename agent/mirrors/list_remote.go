@@ -108,7 +108,7 @@ func (r remote) file(p progress.PathVersion, _ bool) fileState {
 	defer r.all.mu.Unlock()
 	switch one := r.one; {
 	case !one.gone.IsZero() && one.takes(p.Path):
-		return notFollowing(one.status.GetLastError())
+		return notFollowing(serviceStopped)
 	case !one.gone.IsZero(), !one.mayShow(p.Path):
 		return fileState{}
 	case one.hasAnswered(p):

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/hostlock"
@@ -73,7 +74,7 @@ func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned, retry bool) 
 }
 
 // waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
-var waitsForLock = progress.WaitLock.String()
+var waitsForLock = progress.Reason{Kind: progress.WaitLock}
 
 // lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
 // The function reports whether a change of some paths runs a command.
@@ -94,24 +95,27 @@ func (one *Mirror) runsCommandFor(paths []string) bool {
 
 // waitsOnlyForLock reports whether a change waits, and lacks nothing but a lock.
 func (one *Mirror) waitsOnlyForLock() bool {
-	return one.onlyLock.Load() && len(one.Snapshot().Waiting()) > 0 && (one.lockOnly || one.lockWait() != "")
+	return one.onlyLock.Load() && len(one.Snapshot().Waiting()) > 0 && (one.lockOnly || !one.lockWait().IsZero())
 }
 
-// lockWait says why the mirror waits for a lock, or for its check under the lock, and how to skip that; empty: it does not wait.
-func (one *Mirror) lockWait() string {
+// lockWait says why the mirror waits for a lock, or for its check under the lock, and how to skip that; zero: it does not wait.
+func (one *Mirror) lockWait() progress.Reason {
 	if one.lock == nil {
-		return ""
+		return progress.Reason{}
 	}
 	confirm := ", on the waiting host: syncagent mirror confirm " + shell.Quote(cmp.Or(one.service, one.title))
 	_, failure := one.CheckWait()
 	why := one.lock.Wait()
 	switch {
 	case failure != nil && !one.ownLock.IsRefused(): // each attempt of the check asks for the lock for a moment
-		return "its check fails (" + failure.Error() + "), so its command waits without the restart lock; to run it anyway" + confirm
-	case why == "":
-		return ""
+		return progress.Reason{Kind: progress.LockCheckFails, Cause: failure.Error(), Remedy: "to run it anyway" + confirm}
+	case why.IsZero():
+		return why
+	case why.Remedy != "":
+		why.Remedy += "; "
 	}
-	return why + "; to skip the lock once" + confirm
+	why.Remedy += "to skip the lock once" + confirm
+	return why
 }
 
 // addLockWait puts lockWait into a status, in place of what the last pass has posted. That is out of date once the mirror has the lock.
@@ -120,11 +124,11 @@ func (one *Mirror) addLockWait(s *mirror.Status) {
 		return
 	}
 	why := one.lockWait()
-	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == mirror.WaitsForTurn+waitsForLock })
-	if why != "" {
-		s.Notes = append(s.Notes, why)
+	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == mirror.WaitsForTurn+waitsForLock.String() })
+	if !why.IsZero() {
+		s.Notes = append(s.Notes, why.String())
 	}
-	if s.Waits == waitsForLock {
+	if s.Waits.Kind == progress.WaitLock {
 		s.Waits = why
 	}
 	output, _ := one.CheckWait()
@@ -290,7 +294,7 @@ func withoutCheckRefusal(host wave.ID, a wave.Answer, apart map[wave.ID]bool) wa
 	return a
 }
 
-// maxLockText is the limit of Mirror.lockWait between hosts, in bytes. It has room for the commands that the text names.
+// maxLockText is the limit of each text in Mirror.lockWait between hosts, in bytes. It has room for the commands that the text names.
 const maxLockText = 1000
 
 // explain is the function of that name, with what restart locks have to do with the paths. They also hold up the files of a rollout.
@@ -307,13 +311,14 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Wav
 		if concerned && s.waves.locks.HoldsSinceFailure(lock.prefix, lock.anyLock) {
 			answer.Activity.FailingHolder = true
 		}
-		if why := restartlock.Narrow(m.status.GetLockWait(), mayRead); concerned && why != "" {
-			answer.Fault, answer.Activity.Doing = lineOf(why, maxLockText), apiv1.MirrorActivity_DOING_UNSPECIFIED
+		if why := reasons.Of(m.status.GetLockReason()).Narrow(mayRead); concerned && !why.IsZero() {
+			answer.Reason, answer.Activity.Doing = reasons.Message(why), apiv1.MirrorActivity_DOING_UNSPECIFIED
 			if answer.GetActivity().GetOutput() == "" { // the reason names no value
 				answer.Activity.Scope = path
 			}
 		}
 	}
+	reasons.ToV010(answer)
 	return answer
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/hostlock"
 	"syncagent/agent/kv"
@@ -36,7 +37,7 @@ func (s *Set) openLocks(file string) *hostlock.Locks {
 				return false
 			}
 		},
-		SetDenied: func(messages map[string]string) { s.o.Alarms.Replace(alarmcode.LockDenied, messages) },
+		SetDenied: s.setLocksDenied,
 	})
 }
 
@@ -98,6 +99,15 @@ func writesBehind(store staging.Store, change []mirror.Planned) (writes []record
 		}
 	}
 	return slices.Collect(maps.Keys(found)), false
+}
+
+// setLocksDenied replaces the alarms about the locks for which the policy gives this host no rights.
+func (s *Set) setLocksDenied(denied map[string]progress.Reason) {
+	alarms := map[string]alarm.Alarm{}
+	for prefix, why := range denied {
+		alarms[prefix] = alarm.Alarm{Message: why.String(), Reason: why}
+	}
+	s.o.Alarms.ReplaceWith(alarmcode.LockDenied, alarms)
 }
 
 // addLockNote adds a note to the status of a mirror if it keeps other hosts from its lock, or if another host blocks that lock.

@@ -266,6 +266,9 @@ func (one *Mirror) complete(s mirror.Status) mirror.Status {
 		s.Prefix, s.Dir = cmp.Or(one.rendered.Prefix, "/"), one.rendered.Destination
 		if s.LastError != "" && len(s.Problems) == 1 { // of its only file
 			s.LastError = s.Problems[0].Reason
+			if s.LastError != s.Reason.String() { // the error has no other part any more
+				s.Reason = progress.Reason{}
+			}
 		}
 		if s.Cause == alarmcode.CauseUnwritable {
 			s.Cause = alarmcode.CauseUnrendered
@@ -288,13 +291,14 @@ func (one *Mirror) complete(s mirror.Status) mirror.Status {
 		one.amend(&s)
 	}
 	if why := one.stalled(); why != "" {
-		s.State, s.LastError, s.Cause = mirror.StateFailing, why, alarmcode.CauseStalled
+		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, why, alarmcode.CauseStalled, progress.Reason{}
 	}
 	if one.closed != "" {
-		s.State, s.LastError, s.Cause = mirror.StateFailing, one.closed, alarmcode.CauseClosed
+		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, one.closed, alarmcode.CauseClosed, progress.Reason{}
 	}
 	if one.paused {
 		s.State, s.LastError, s.Cause = statePaused, "its configuration says so: files do not follow, and no command runs", ""
+		s.Reason = progress.Reason{}
 	}
 	return s
 }
@@ -344,8 +348,8 @@ func (one *Mirror) Progress(path string) (p mirror.Progress, mirrored bool) {
 	if !answered {
 		f = fileState{Missing: true, mirrored: true}
 	}
-	if f.Fault == "" && one.stalled() != "" {
-		f.Fault, f.Kind = "the mirror makes no progress", progress.FaultMirror
+	if f.Fault.IsZero() && one.stalled() != "" {
+		f.Fault, f.Kind = progress.Fault("the mirror makes no progress"), progress.FaultMirror
 	}
 	return f.Progress, f.mirrored
 }

@@ -81,7 +81,7 @@ func TestPathOfTheLastGoodTextCountsUntilAnotherTextHasPassed(t *testing.T) {
 func (w *world) wantNoFaultAtFirst(h *simHost, of []progress.PathVersion) {
 	w.t.Helper()
 	for range 200 {
-		if p, _ := h.follow(w.t.Context(), h.key, of, progress.StageTriggered); p.Fault != "" {
+		if p, _ := h.follow(w.t.Context(), h.key, of, progress.StageTriggered); !p.Fault.IsZero() {
 			w.t.Errorf("a wait fails on %s: %s", h.name, p.Fault)
 			return
 		}

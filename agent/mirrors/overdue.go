@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/agent/alarm"
+	"syncagent/agent/api/reasons"
 	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
@@ -91,9 +93,9 @@ func openWaits(file string, log *slog.Logger) *waits {
 	return w
 }
 
-// overdue takes the states of all mirrors, with their waiting values, and returns the message for each that has waited too long.
-func (w *waits) overdue(mirrors []state, now time.Time) (messages map[string]string) {
-	messages = map[string]string{}
+// overdue takes the states of all mirrors, with their waiting values, and returns the alarm for each that has waited too long.
+func (w *waits) overdue(mirrors []state, now time.Time) (alarms map[string]alarm.Alarm) {
+	alarms = map[string]alarm.Alarm{}
 	oldest, watched := map[waitKey]wait{}, map[waitKey]time.Time{}
 	for i := range mirrors {
 		m := &mirrors[i]
@@ -113,12 +115,12 @@ func (w *waits) overdue(mirrors []state, now time.Time) (messages map[string]str
 			}
 			if now.Sub(watched[key]) >= overdueSettle && its.exceeds(m.explained(kind), now) {
 				name := m.status.GetName()
-				messages[name] = cmp.Or(messages[name], m.describeWait(kind, its))
+				alarms[name] = cmp.Or(alarms[name], m.describeWait(kind, its))
 			}
 		}
 	}
 	w.oldest, w.watched = oldest, watched
-	return messages
+	return alarms
 }
 
 // exceeds reports whether a wait is overdue. A value that was written long before this host saw it waiting counts from then, but gets
@@ -188,20 +190,22 @@ func (s *state) explained(kind waitKind) time.Duration {
 	return s.gate.duration() + time.Duration(s.gate.rounds)*s.commandsTake
 }
 
-// describeWait returns the message of the alarm. It names no path, since hosts that may read less get it, too.
-func (s *state) describeWait(kind waitKind, w wait) string {
+// describeWait returns the alarm. It names no path, since hosts that may read less get it, too.
+func (s *state) describeWait(kind waitKind, w wait) alarm.Alarm {
 	since := w.began().UTC().Format(time.RFC3339)
 	switch {
 	case s.status.GetLockWait() != "":
-		return "a change of " + since + " has not been loaded: " + s.status.GetLockWait()
+		why := reasons.Of(s.status.GetLockReason())
+		return alarm.Alarm{Message: "a change of " + since + " has not been loaded: " + why.String(), Reason: why}
 	case kind == waitTurn:
-		return "a change of " + since + " still waits for its turn: " + cmp.Or(s.status.GetWaits(), "no reason is known")
+		why := reasons.Of(s.status.GetWaitReason())
+		return alarm.Alarm{Message: "a change of " + since + " still waits for its turn: " + cmp.Or(why.String(), "no reason is known"), Reason: why}
 	case kind == waitCommands:
-		return "its commands have not finished with the change of " + since
+		return alarm.Alarm{Message: "its commands have not finished with the change of " + since}
 	case s.word() == mirror.StateStarting:
-		return "it has been starting since " + since
+		return alarm.Alarm{Message: "it has been starting since " + since}
 	}
-	return "it has been syncing since " + since + ", and has changed no file"
+	return alarm.Alarm{Message: "it has been syncing since " + since + ", and has changed no file"}
 }
 
 // save writes the waits that have lasted for two looks, if these have changed. Shorter ones are not worth a write.
@@ -234,11 +238,11 @@ func (s *Set) updateOverdue() {
 	}
 	now := s.o.Store.AgentTime()
 	s.keeper.look(states, now)
-	messages := s.waits.overdue(states, now)
+	alarms := s.waits.overdue(states, now)
 	s.waits.save(now)
 	for _, a := range s.o.Alarms.List() {
 		if explainsWait(a.Code) {
-			delete(messages, a.Subject)
+			delete(alarms, a.Subject)
 		}
 	}
 	select {
@@ -246,11 +250,11 @@ func (s *Set) updateOverdue() {
 		// The store has alarms of its own for a value that cannot be read.
 		rollouts, _ := s.rollouts.abandoned(s.o.Store.Store, s.o.Store.Self(), s.waits.began, s.Shown)
 		for prefix, message := range rollouts {
-			messages[prefix] = cmp.Or(messages[prefix], message)
+			alarms[prefix] = cmp.Or(alarms[prefix], alarm.Alarm{Message: message})
 		}
 	default: // a rollout may have ended while this host was off
 	}
-	s.o.Alarms.Replace(alarmcode.MirrorOverdue, s.keeper.addDeadlines(alarmcode.MirrorOverdue, messages))
+	s.o.Alarms.ReplaceWith(alarmcode.MirrorOverdue, s.keeper.addDeadlines(alarmcode.MirrorOverdue, alarms))
 }
 
 // explainsWait reports whether an alarm of a mirror says why it waits, so that a second one would add nothing.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/rollout"
@@ -72,7 +73,7 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 					w, word, s = openWaits(file, quiet()), mirror.StateStarting, state{}
 				}
 				s.status, s.commandsTake = &apiv1.Mirror{Name: "app", Dir: "/d", Mode: "pull", State: string(word)}, explained
-				message = w.overdue([]state{s}, start.Add(passed))["app"]
+				message = w.overdue([]state{s}, start.Add(passed))["app"].Message
 				w.save(start.Add(passed))
 				if message != "" {
 					got = passed
@@ -92,11 +93,11 @@ func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 		status := &apiv1.Mirror{Name: "/d", Dir: "/d", State: string(mirror.StateOK)}
 		return state{key: key, status: status, unsettled: []progress.Verdict{{Change: change, Result: progress.ResultOpen}}}
 	}
-	var messages map[string]string
+	var messages map[string]alarm.Alarm
 	for passed := time.Duration(0); passed <= overdueAfter+time.Minute; passed += time.Minute {
 		messages = w.overdue([]state{waits("stuck", 1), waits("busy", uint64(passed))}, start.Add(passed))
 	}
-	if messages["/d"] == "" {
+	if messages["/d"].Message == "" {
 		t.Error("no alarm")
 	}
 }

@@ -29,7 +29,7 @@ type question struct {
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
 	if !s.waves.locks.VouchesFor(placed.Path, shown) {
-		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: "it has yet to write the value of its restart lock"}
+		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: progress.Fault("it has yet to write the value of its restart lock")}
 	}
 	if s.awaitsName(placed.Path) {
 		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored}
@@ -56,7 +56,7 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 		}
 		// Before its first text, a template claims its whole prefix. A rollout gives such a host a moment, and then leaves it out of the step.
 		if q.rollouts && f.isTemplate() && !record.AnyCovers(f.uses, q.Path) && !isAwaited() {
-			reached.Fault = cmp.Or(reached.Fault, "mirror "+f.name+": its template has not been rendered yet")
+			reached.Fault = cmp.Or(reached.Fault, f.named(progress.Fault("its template has not been rendered yet")))
 		}
 		if f.Kind.Holds() {
 			held = slowest(held, reached)
@@ -90,6 +90,12 @@ func (s *Set) fileOf(one listed, q question, isAwaited func() bool) namedFile {
 	return f
 }
 
+// named returns a reason with the name of the mirror.
+func (f *namedFile) named(r progress.Reason) progress.Reason {
+	r.Mirror = f.name
+	return r
+}
+
 // slowest returns the lower of two stages, with the first reason for it. What holds no file of the path does not count.
 func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 	switch {
@@ -99,7 +105,7 @@ func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 		return a
 	}
 	stage := min(a.Stage, b.Stage)
-	if a.Fault == "" {
+	if a.Fault.IsZero() {
 		a = b
 	}
 	a.Stage = stage
@@ -126,9 +132,9 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 	case !one.Takes(path):
 		return f
 	case one.paused:
-		return notFollowing(progress.Paused)
+		return notFollowing(progress.Reason{Kind: progress.Paused})
 	case !one.runs():
-		return notFollowing("it does not run: " + cmp.Or(one.closed, one.stalled()))
+		return notFollowing(progress.Fault("it does not run: " + cmp.Or(one.closed, one.stalled())))
 	default:
 		f.Progress, f.mirrored = one.Progress(path)
 	}
@@ -140,8 +146,11 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 
 // amend adds what Setup.Amend has said about the commands of the mirror.
 func (f *fileState) amend(s mirror.Status) {
-	if f.Fault != "" && !f.Kind.Holds() {
-		f.Fault = cmp.Or(s.LastError, f.Fault)
+	if !f.Fault.IsZero() && !f.Kind.Holds() {
+		f.Fault = cmp.Or(progress.Fault(s.LastError), f.Fault)
+		if s.Reason.Held { // the follower has not failed with the file that waits now
+			f.Fault = s.Reason
+		}
 	}
 	if s.Omitted != "" && f.Verdict.Result == progress.ResultPassed {
 		f.Verdict.Result, f.Verdict.Why = progress.ResultUnjudged, s.Omitted
@@ -154,7 +163,7 @@ func (f *fileState) amend(s mirror.Status) {
 }
 
 // notFollowing returns the state of any file of a mirror that does not run.
-func notFollowing(why string) fileState {
+func notFollowing(why progress.Reason) fileState {
 	return fileState{mirrored: true, Missing: true, Fault: why, Kind: progress.FaultMirror}
 }
 
@@ -167,7 +176,7 @@ func (one *Mirror) isDirectoryAt(path string) bool {
 // valueAtDirectory returns the state of a value that is the prefix of a directory. It can have no file, so only its delete passes.
 func valueAtDirectory() fileState {
 	f := fileState{mirrored: true}
-	f.Fault, f.Verdict.Result = mirror.PrefixIsValue, progress.ResultPassed
+	f.Fault, f.Verdict.Result = progress.Fault(mirror.PrefixIsValue), progress.ResultPassed
 	return f
 }
 
@@ -196,13 +205,13 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	const outOfDate = "its file is not up to date; syncagent status there says why"
 	switch {
 	case behind && one.template.AwaitsRepair(path, v): // no command sees it, whatever becomes of the texts that pass it
-		s.Fault, s.Kind, s.Next = outOfDate, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
+		s.Fault, s.Kind, s.Next = progress.Fault(outOfDate), progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
-		s.Fault = ""
+		s.Fault = progress.Reason{}
 	case !s.FaultOf.IsZero() && !one.Text().HasPlanned(path, used): // of the same text, before this value came
-		s.Fault = ""
-	case s.Fault != "" && !s.Kind.Holds(): // it may name values that the asking host may not read
-		s.Fault = outOfDate
+		s.Fault = progress.Reason{}
+	case !s.Fault.IsZero() && !s.Kind.Holds(): // it may name values that the asking host may not read
+		s.Fault = progress.Fault(outOfDate)
 	}
 	if s.Missing && !behind {
 		s = one.Text().WithRefusalOf(path, used, outOfDate, s)
@@ -228,10 +237,13 @@ func (one *Mirror) inText(path string) string {
 
 // stageOf returns how far a mirror is with the version in a question.
 func stageOf(f *namedFile, q question) fleet.MirrorProgress {
-	at := func(stage progress.Stage, fault string) fleet.MirrorProgress {
-		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault}
+	at := func(stage progress.Stage, fault progress.Reason) fleet.MirrorProgress {
+		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault, Scope: f.scope()}
 	}
-	of := "mirror " + f.name + ": "
+	fails := func(cause string) progress.Reason {
+		return f.named(progress.Reason{Kind: progress.Failed, Cause: cause})
+	}
+	var none progress.Reason
 	there := f.Version.Compare(q.Version) >= 0
 	if !q.visible { // then no file must be there
 		there = f.Version.IsZero()
@@ -239,46 +251,39 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	takenBack := q.visible && f.Version.Compare(q.shown) > 0 // it still has what a rollout has taken back
 	there = there && !f.Missing && !takenBack
 	current := q.shown.Compare(q.Version) >= 0
-	passing := awaitsRollout(f.Fault) && !q.rollouts // the rollout itself would wait for its own end
+	// A change that waits for the end of a rollout goes on without anybody's help. But the rollout itself would wait for its own end.
+	passing := f.Fault.Kind == progress.WaitRollout && !q.rollouts
 	stuck := !there && q.concerns(f) && !passing
 	gate := f.gate.snapshot()
 	switch {
 	case stuck && f.Kind == progress.FaultStopped && gate != nil && gate.last.Held:
-		p := at(progress.StageNone, of+mirror.HeldBack+gate.last.brief)
-		p.Detail, p.DetailOf = of+mirror.HeldBack+gate.last.Why, f.scope()
-		return p
+		return at(progress.StageNone, f.named(gate.last.Why.HeldBack()))
 	case stuck && f.Kind != progress.FaultStopped: // else the gate has been asked again
-		return at(progress.StageNone, of+f.Fault)
+		return at(progress.StageNone, f.named(f.Fault))
 	case !there || !current || f.Trial:
-		return at(progress.StageNone, "")
+		return at(progress.StageNone, none)
 	case f.Unmanaged && !q.visible && !q.rollouts: // a rollout asks only whether its change does harm
-		return at(progress.StageNone, of+whyUnmanaged(&f.fileState))
+		return at(progress.StageNone, fails(whyUnmanaged(&f.fileState)))
 	case f.Unchecked:
-		return at(progress.StageNone, of+"its check could not see the new files; set check_in_place there")
+		return at(progress.StageNone, fails("its check could not see the new files; set check_in_place there"))
 	}
 	switch f.Verdict.Result {
 	case progress.ResultPassed:
-		return at(progress.StageTriggered, "")
+		return at(progress.StageTriggered, none)
 	case progress.ResultRefused:
-		return at(progress.StageMirrored, f.Verdict.Why)
+		return at(progress.StageMirrored, progress.Fault(f.Verdict.Why))
 	case progress.ResultUnjudged:
-		return at(progress.StageMirrored, of+f.Verdict.Why)
+		return at(progress.StageMirrored, fails(f.Verdict.Why))
 	default:
-		return at(progress.StageMirrored, "")
+		return at(progress.StageMirrored, none)
 	}
-}
-
-// awaitsRollout reports whether a fault only says that a change is held back until a rollout ends. Nothing has failed then, and the
-// change goes on without anybody's help.
-func awaitsRollout(fault string) bool {
-	return fault != "" && progress.ParseWait(fault).Kind == progress.WaitRollout
 }
 
 // concerns reports whether the fault of a file is about the version in the question, or a later one. The fault of a stopped removal has
 // no version. It is none for a value that replaces that removal. No fault of a template has a version, so there only a rollout is sure to
 // replace it.
 func (q question) concerns(f *namedFile) bool {
-	if f.Fault == "" {
+	if f.Fault.IsZero() {
 		return false
 	}
 	if !f.FaultOf.IsZero() {
@@ -294,8 +299,8 @@ func (q question) concerns(f *namedFile) bool {
 
 // whyUnmanaged says why the file of a deleted value stays.
 func whyUnmanaged(f *fileState) string {
-	if f.Fault != "" && f.FaultOf.IsZero() && !f.Kind.Holds() { // the text of a hold may name other paths
-		return "the file is still there: " + f.Fault
+	if !f.Fault.IsZero() && f.FaultOf.IsZero() && !f.Kind.Holds() { // the text of a hold may name other paths
+		return "the file is still there: " + f.Fault.String()
 	}
 	return "the file is still there, because the mirror did not write it: remove it on that host, or exclude it"
 }
@@ -318,7 +323,8 @@ func (s *Set) targetsOf(list []progress.PathVersion) (targets []progress.PathVer
 // removes.
 func (s *Set) rolloutProgress(placed progress.PathVersion) fleet.MirrorProgress {
 	if s.o.Store.HasLeft(placed.Path) {
-		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored, Fault: "it took this change back when the policy did not allow it; begin another rollout"}
+		fault := progress.Fault("it took this change back when the policy did not allow it; begin another rollout")
+		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored, Fault: fault}
 	}
 	staged := placed.Path
 	if target, ok := rollout.Target(staged); ok {

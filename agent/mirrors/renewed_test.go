@@ -304,7 +304,7 @@ func TestBackendsPassAnEditThatCannotBeParsed(t *testing.T) {
 			placed := []progress.PathVersion{{Path: op.Path, Version: write(w.t, w.store, op)}}
 			time.Sleep(simSettle)
 			p, _ := h.follow(w.t.Context(), h.key, placed, progress.StageTriggered)
-			return p.Of[0].Stage, p.Fault
+			return p.Of[0].Stage, p.Fault.String()
 		}
 		lease := putOp("backend2", "good")
 		lease.Expires, w.values["backend2"], w.values["logo"] = time.Now().Add(24*time.Hour), "good", "new"
@@ -465,7 +465,7 @@ func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
 		h.start()
 		time.Sleep(simSettle / 2)
 		w.wantNoKeys("after a restart of the agent")
-		w.wantStatus(h, h.state(), heldByAbsent)
+		w.wantStatus(h, h.state(), heldByAbsent.String())
 		h.stop()
 		h.serviceOff = false
 		h.start()
@@ -491,7 +491,7 @@ func TestG14_ServiceThatEndsDuringTheNextWaitKeepsTheRestOfAWriteHeld(t *testing
 		h.stopService()
 		time.Sleep(claimKept + simSettle/2)
 		w.wantNoKeys("while the service is down")
-		w.wantStatus(h, h.state(), heldByAbsent)
+		w.wantStatus(h, h.state(), heldByAbsent.String())
 	}, hostKind{check: true, service: true, second: true})
 }
 
@@ -528,7 +528,7 @@ func TestWaitForARepairDoesNotFailBecauseOfAnotherMirror(t *testing.T) {
 			time.Sleep(time.Second)
 			for _, h := range w.started() {
 				p, _ := h.follow(w.t.Context(), h.key, repair, progress.StageTriggered)
-				if p.Fault != "" {
+				if !p.Fault.IsZero() {
 					w.t.Fatalf("%s: %s", h.name, p.Fault)
 				}
 			}

@@ -92,7 +92,7 @@ func (a *returningAgent) List(ctx context.Context, _ string, _ func(mirror.File)
 
 func (a *returningAgent) ReportMirror(ctx context.Context, r *connect.Request[apiv1.ReportMirrorRequest]) (*connect.Response[apiv1.ReportMirrorResponse], error) {
 	for _, answer := range r.Msg.GetAnswers() {
-		if answer.GetFault() != "" {
+		if answer.GetReason() != nil {
 			a.faults.Add(1)
 		}
 	}

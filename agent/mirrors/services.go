@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/progress"
 	"syncagent/internal/sys/pause"
@@ -135,6 +136,9 @@ func (s *services) save() {
 	s.changed.Notify()
 }
 
+// serviceStopped is the error of a service that has ended.
+var serviceStopped = progress.Reason{Kind: progress.ServiceStopped}
+
 // ended notes that a process has ended. Its service may come back.
 func (s *services) ended(id string) {
 	one := s.list[id]
@@ -147,7 +151,7 @@ func (s *services) ended(id string) {
 	}
 	one.state = state{gone: time.Now(), status: &apiv1.Mirror{
 		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{}, RestartLock: one.Lock,
-		LastError: progress.ServiceStopped,
+		LastError: serviceStopped.String(), Reason: reasons.Message(serviceStopped),
 	}}
 	for _, other := range s.list {
 		if other.gone.IsZero() && other.replaces(one) {

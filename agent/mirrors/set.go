@@ -78,10 +78,10 @@ type Set struct {
 	ofSystem   bool // the agent has the configuration of the system, so the services of this host are its own
 	disk       paths
 	name       hostName
-	otherNames []string    // see namesOfHost
-	blinding   []byte      // see AskUses
-	raised     alarmTexts  // at the last look
-	left       atomic.Bool // see SayLeft
+	otherNames []string     // see namesOfHost
+	blinding   []byte       // see AskUses
+	raised     mirrorAlarms // at the last look
+	left       atomic.Bool  // see SayLeft
 
 	conflicts *conflicts
 

@@ -147,7 +147,7 @@ func (h *simHost) verdicts() (text string) {
 		v, _, err := snap.Shown("/app/" + name)
 		h.w.must(err)
 		p, _ := h.follow(h.w.t.Context(), h.key, []progress.PathVersion{{Path: "/app/" + name, Version: v}}, progress.StageTriggered)
-		text += fmt.Sprintf("%s:%d,%t ", name, p.Of[0].Stage, p.Fault != "")
+		text += fmt.Sprintf("%s:%d,%t ", name, p.Of[0].Stage, !p.Fault.IsZero())
 	}
 	return text
 }

@@ -58,11 +58,11 @@ func TestOnlyAMirrorWithoutProgressIsStalled(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait() // a byte may arrive at this very instant
 				found := alarmsOf([]state{m.state()}, nil, time.Now())
-				if found[alarmcode.MirrorStalled]["m"] == "" {
+				if found[alarmcode.MirrorStalled]["m"].Message == "" {
 					continue
 				}
 				stalled = true
-				if p, _ := m.Progress("/p/a"); !strings.Contains(p.Fault, "no progress") || len(found) > 1 {
+				if p, _ := m.Progress("/p/a"); !strings.Contains(p.Fault.String(), "no progress") || len(found) > 1 {
 					t.Fatalf("--wait gets %q, and the alarms are %v", p.Fault, found)
 				}
 			}

@@ -41,7 +41,7 @@ func TestServiceThatHangsAtItsStart(t *testing.T) {
 				return New(&config.MirrorConfig{Prefix: "/p", Dir: dir}, slowSource{}, Setup{StateDir: "/state", Log: quiet()})
 			}
 			// after returns the alarms after some time, and the most services that the agent has known at once.
-			after := func(d time.Duration) (found alarmTexts, most int) {
+			after := func(d time.Duration) (found mirrorAlarms, most int) {
 				for range d / time.Second {
 					time.Sleep(time.Second)
 					agent.endSilent(time.Now())
@@ -69,13 +69,13 @@ func TestServiceThatHangsAtItsStart(t *testing.T) {
 			if found, known := after(stall.Limit - 5*time.Second); len(found) > 0 || known != 1 {
 				t.Errorf("%s: a slow start gives %d services, and %v", name, known, found)
 			}
-			if found, _ := after(10 * time.Second); found[alarmcode.MirrorStalled]["/nfs/a"] == "" {
+			if found, _ := after(10 * time.Second); found[alarmcode.MirrorStalled]["/nfs/a"].Message == "" {
 				t.Errorf("%s: a start that hangs gives %v", name, found)
 			}
 			if dir == "" {
 				stop()
 				service.Wait()
-				if found, _ := after(2 * restartTime); !errors.Is(err, context.Canceled) || found[alarmcode.MirrorGone]["/nfs/a"] == "" {
+				if found, _ := after(2 * restartTime); !errors.Is(err, context.Canceled) || found[alarmcode.MirrorGone]["/nfs/a"].Message == "" {
 					t.Errorf("%s: %v, with the alarms %v", name, err, found)
 				}
 				return

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
@@ -125,7 +126,8 @@ func (one *Mirror) stateAt(now mirror.Snapshot) state {
 	s.sharedOutput, s.sharedScope = endOfOutput(status.SharedOutput), status.SharedScope
 	s.status.ProbeMs = one.times.probe.Milliseconds()
 	s.status.ProbeFails = status.ProbeFails != ""
-	s.status.LockWait = one.lockWait()
+	lockWait := one.lockWait()
+	s.status.LockWait, s.status.LockReason = lockWait.String(), reasons.Message(lockWait)
 	if one.ownLock != nil {
 		s.status.RestartLock = one.ownLock.Prefix()
 	}

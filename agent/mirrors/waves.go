@@ -156,8 +156,6 @@ type decision struct {
 
 	// These fields are for a change that is waiting or stopped.
 
-	// brief is Why without the step and the paths, for hosts that may not read those. It is empty if no look has named a reason.
-	brief string
 	// blocker is the host that this gate waits for, or that has refused its change. It is zero if there is no such host.
 	blocker wave.Blocker
 	// passed is a part of the change that another host has already run, and that may go first. It is usually empty.

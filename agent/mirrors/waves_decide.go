@@ -28,7 +28,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 		err = g.arrive(change, awaited, now)
 	}
 	if err != nil { // the store fails only when the agent shuts down
-		return decision{Why: err.Error(), until: now.Add(wavesIdle)}, nil
+		return decision{Why: progress.Reason{Kind: progress.WaitOther, Cause: err.Error()}, until: now.Add(wavesIdle)}, nil
 	}
 	if len(pending) > 0 && change == "" { // all of it skips the waves. If nothing is pending, noteClaims ends the claim
 		g.claims.set(g.dir, claim{})
@@ -38,7 +38,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	g.lookIfDue(change, awaited, now)
 	d = g.current.last
 	if d.Take && len(later) > 0 { // only a part has had its turn, and the next call asks about the rest
-		d.Turn, d.until = mirror.Turn{Why: progress.WaitJustCome.String()}, now
+		d.Turn, d.until = mirror.Turn{Why: progress.Reason{Kind: progress.WaitJustCome}}, now
 	}
 	d.released = g.parts.releasedOf(pending, whole)
 	return d, g.looks.running
@@ -87,7 +87,7 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 		g.current.last = decision{Take: true, at: now}
 		return nil
 	}
-	g.current.last = decision{Why: progress.WaitJustCome.String(), at: now}
+	g.current.last = decision{Why: progress.Reason{Kind: progress.WaitJustCome}, at: now}
 	g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now}) // hosts that wait behind this one must hear of it
 	g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	return nil
@@ -134,8 +134,8 @@ func (g *waveGate) startLook(change string, awaited []mirror.Planned) {
 // have had their turn are noted, so that they need not wait for the newer ones. The caller has locked mu.
 func (g *waveGate) adopt(d decision, change string, awaited []mirror.Planned) {
 	if change == g.current.name {
-		if d.Why != g.current.last.Why { // it is empty once the change may go live, and never has the output of a command
-			g.Log.Debug("the reason of a wait in the waves has changed", "dir", g.dir, "reason", d.Why)
+		if d.Why != g.current.last.Why { // it is zero once the change may go live, and never has the output of a command
+			g.Log.Debug("the reason of a wait in the waves has changed", "dir", g.dir, "reason", d.Why.String())
 		}
 		g.current.last = d
 		g.current.queued = versionsOf(awaited)

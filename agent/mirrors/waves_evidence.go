@@ -78,7 +78,7 @@ func (g *gateState) of(p mirror.Planned, f *fileState) *gateState {
 // the text as it is never comes to the gate, and must not end the refusal.
 func (g *gateState) refusedSameText(path string, f *fileState) bool {
 	clearly := f.Next.Result == progress.ResultRefused && f.Next.Failure != progress.FailureUnclear && !f.Next.Failure.WasDown()
-	return g.Tests&testsTemplate != 0 && g.Tried[path] != "" && f.Fault != "" && !f.Kind.Holds() && clearly
+	return g.Tests&testsTemplate != 0 && g.Tried[path] != "" && !f.Fault.IsZero() && !f.Kind.Holds() && clearly
 }
 
 // finding is what one mirror has made of one path of the change.
@@ -314,7 +314,7 @@ func (q inquiry) atGate(g *gateState) outcome {
 // findingOf returns what a mirror that runs has made of a version that does not wait at its gate.
 func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding {
 	there := !f.Missing && (f.Version == v || deleted && f.Version.IsZero())
-	stuck := !there && f.Fault != "" && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
+	stuck := !there && !f.Fault.IsZero() && (f.FaultOf.IsZero() || f.FaultOf.Compare(v) >= 0)
 	held := f.Kind.Holds() // a later change of the same file waits
 	succeeded := f.Verdict.Result.Ended()
 	switch {
@@ -331,7 +331,7 @@ func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding
 	case stuck && !held && f.Next.Result == progress.ResultUnjudged:
 		return finding{outcome: unwritten}
 	case stuck && !held && f.Next.Result == progress.ResultRefused:
-		return finding{refused, progress.Verdict{Result: progress.ResultRefused, Failure: f.Next.Failure, Why: f.Fault}}
+		return finding{refused, progress.Verdict{Result: progress.ResultRefused, Failure: f.Next.Failure, Why: f.Fault.String()}}
 	}
 	return finding{outcome: trying}
 }

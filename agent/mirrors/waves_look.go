@@ -18,14 +18,14 @@ import (
 // `syncagent status` prints the reason of the last look after "a change waits for its turn: " or "held back: ". These functions
 // decide it, in this order. Each may overrule those before it, except that a look ends at once if it cannot ask:
 //
-//	function                 decides                                        example of its reason
-//	cannotAsk                this host is starting or paused                this host has just started, and looks for the others
-//	Turn.Look in sync/wave   whose turn it is; see tally.verdict there      web1 is trying it; web1 stopped it: ...
+//	function                 decides                                        kinds of its reasons
+//	cannotAsk                this host is starting or paused                WaitStarting, WaitPaused
+//	Turn.Look in sync/wave   whose turn it is; see tally.verdict there      WaitTrying, WaitSoaking, WaitStopped and others
 //	verdictWithLock          a failing holder of the lock goes first        none: it only ends a wait
-//	withOtherGates           the rest of a write waits in another mirror    another mirror of this host ...
-//	decision.withLock        the mirror lacks its restart lock              it waits for a restart lock
+//	withOtherGates           the rest of a write waits in another mirror    WaitOtherMirror
+//	decision.withLock        the mirror lacks its restart lock              WaitLock
 //
-// Before the first look at a change, the reason is "it has just come". internal/progress/wait.go lists all sentences.
+// Before the first look at a change, the reason is WaitJustCome. internal/progress/reason.go lists all kinds.
 //
 // Only one look of a gate runs at a time. So this code uses the gate's lookState and askedChange without a mutex.
 
@@ -45,7 +45,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	if change == "" {
 		return g.lookWhileIdle(now)
 	}
-	if why := g.cannotAsk(); why != "" {
+	if why := g.cannotAsk(); !why.IsZero() {
 		g.setNews(change, news{}) // so no other host waits behind this one
 		return decision{Why: why, at: now, until: now.Add(time.Second)}
 	}
@@ -57,8 +57,8 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 
 	v, passed := g.askOthers(ctx, now, change, awaited, skips)
-	if ctx.Err() != nil || g.cannotAsk() != "" { // this host was stopped or paused meanwhile, so the silence of others means nothing
-		return decision{Why: progress.WaitInterrupted.String(), at: now, until: now.Add(time.Second)}
+	if ctx.Err() != nil || !g.cannotAsk().IsZero() { // this host was stopped or paused meanwhile, so the silence of others means nothing
+		return decision{Why: progress.Reason{Kind: progress.WaitInterrupted}, at: now, until: now.Add(time.Second)}
 	}
 	v = g.verdictWithLock(v, lock)
 	g.setNews(change, g.newsOf(v, awaited)) // for the hosts that wait behind this one
@@ -69,15 +69,14 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 		if v.Step > 0 || !g.turn.Follows() {
 			g.memory.waits(g.dir, change, awaited, v.Obstacle)
 		}
-		why := g.reason(v, awaited)
 		d = decision{
-			Held: v.Held, Why: why.String(), Culprit: v.Obstacle.Path, at: now, until: time.Now().Add(v.Again),
-			brief: why.Brief(), blocker: v.Obstacle, passed: passed, stoppedBy: v.Obstacle,
+			Held: v.Held, Why: g.reason(v, awaited), Culprit: v.Obstacle.Path, at: now, until: time.Now().Add(v.Again),
+			blocker: v.Obstacle, passed: passed, stoppedBy: v.Obstacle,
 		}
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take && g.turnWasUnused { // other hosts have stopped counting this one, and may be released at this same moment
-		d.Turn = mirror.Turn{Why: progress.WaitJustCome.String()}
+		d.Turn = mirror.Turn{Why: progress.Reason{Kind: progress.WaitJustCome}}
 	}
 	g.turnWasUnused = d.unused
 	d = d.withLock(lock)
@@ -189,10 +188,13 @@ func (g *waveGate) recordTaken(change []mirror.Planned, hosts int) {
 	g.memory.took(g.dir, change, hosts, g.lastVerdict(), isDeleted)
 }
 
-// reason adds the name of the host, the step and the file to the words of a verdict. Those stay text, since another host may have sent them.
-func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) progress.Wait {
-	w := progress.Wait{Kind: progress.WaitOther, Cause: v.Why, Step: v.Step, Steps: g.Steps.Len(), Paths: len(awaited)}
-	w.Path = cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
+// reason adds the name of the host, the step and the file to the reason of a verdict.
+func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) progress.Reason {
+	w := progress.Reason{Kind: v.Why.Kind, Cause: v.Why.Cause, Lost: v.Why.Lost}
+	if v.Step > 0 {
+		w.Step, w.Steps, w.Paths = v.Step, g.Steps.Len(), len(awaited)
+		w.Path = cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
+	}
 	if who, named := g.roster.hosts[v.Who]; named {
 		w.Host = nameOfHost(who)
 	} else if v.Who != (wave.ID{}) {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/sync/mirror"
 	"syncagent/sync/wave"
@@ -111,9 +112,10 @@ func (n *news) message(follower *apiv1.WaveFollower) *apiv1.WaveNews {
 	if v := n.verdict; !v.Take {
 		v.Obstacle.Silent += time.Since(n.at)
 		m.Verdict = &apiv1.WaveVerdict{
-			Held: v.Held, Who: v.Who[:], Why: v.Why, Step: uint32(v.Step),
+			Held: v.Held, Who: v.Who[:], Reason: reasons.Message(v.Why), Step: uint32(v.Step),
 			Obstacle: messageOf(wave.Answer{Obstacle: v.Obstacle}).GetObstacle(), Lost: v.Obstacle.Lost, Exposed: v.Obstacle.Exposed,
 		}
+		reasons.ToV010(m.Verdict)
 	}
 	return m
 }
@@ -131,7 +133,9 @@ func newsFrom(m *apiv1.WaveNews, asked []mirror.Planned) *wave.News {
 	if said == nil {
 		return n
 	}
-	v := wave.Verdict{Held: said.GetHeld(), Why: oneLine(said.GetWhy()), Step: int(min(said.GetStep(), math.MaxUint16))}
+	reasons.FromV010(said, true)
+	why := reasons.Of(said.GetReason()).Cleaned(oneLine)
+	v := wave.Verdict{Held: said.GetHeld(), Why: why, Step: int(min(said.GetStep(), math.MaxUint16))}
 	copy(v.Who[:], said.GetWho())
 	v.Obstacle = answerFrom(&apiv1.WaveAnswer{Obstacle: said.GetObstacle()}, asked).Obstacle
 	v.Obstacle.Lost, v.Obstacle.Exposed = said.GetLost(), said.GetExposed()

@@ -36,7 +36,7 @@ func (g *waveGate) announce(stopped bool) {
 	var tried savedChange
 	g.memory.update(g.dir, func(m *gateMemory) bool {
 		switch {
-		case stopped && maps.Equal(m.Announced, m.Tried), !stopped && m.Announced == nil, g.cannotAsk() != "":
+		case stopped && maps.Equal(m.Announced, m.Tried), !stopped && m.Announced == nil, !g.cannotAsk().IsZero():
 			return false
 		case stopped:
 			tried = maps.Clone(m.Tried)

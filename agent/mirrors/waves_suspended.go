@@ -112,7 +112,7 @@ func (g *waveGate) noteSuspensions(change []mirror.Planned, d decision) {
 // calls it whenever it looks at its change. It asks other hosts at most every 15 seconds, and blocks while it does.
 func (g *waveGate) reviewSuspensions(ctx context.Context, hosts map[wave.ID]p2p.PeerStatus) {
 	suspended := g.suspended()
-	if len(suspended) == 0 || time.Since(g.reviewedAt) < wave.AskHeld || g.cannotAsk() != "" {
+	if len(suspended) == 0 || time.Since(g.reviewedAt) < wave.AskHeld || !g.cannotAsk().IsZero() {
 		return
 	}
 	g.reviewedAt = time.Now()

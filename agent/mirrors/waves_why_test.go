@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -47,14 +48,14 @@ func TestG7_FollowerSharesOnlyTheOutputOfItsServiceWithItsReaders(t *testing.T) 
 }
 
 func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
-	const brief = "web2 stopped it: the check refused it"
-	stopped := decision{Held: true, Why: brief + " (step 1 of 2, /app/a): secret", brief: brief}
+	stop := progress.ParseWaitV010("web2 stopped it: the check refused it (step 1 of 2, /app/a): secret")
+	stopped := decision{Held: true, Why: stop}
 	held := state{
 		status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateSyncing)},
 		gate:   &gateState{last: stopped, queued: map[string]record.Version{"/app/a": {HLC: 1}}, aside: &gateState{}},
 	}
-	got := explain([]state{held}, []string{"/app/a"}, func(string) bool { return true }).GetFault()
-	if want := progress.WaitsForTurn + ": " + brief; got != want {
+	got := explain([]state{held}, []string{"/app/a"}, func(string) bool { return true }).GetReason()
+	if want := (progress.Reason{Kind: progress.WaitStopped, Host: "web2", Cause: "the check refused it"}); reasons.Of(got) != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -62,7 +63,7 @@ func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
 func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
 	for taken, want := range map[bool]apiv1.MirrorActivity_Doing{false: apiv1.MirrorActivity_DOING_UNSPECIFIED, true: apiv1.MirrorActivity_DOING_CHECKING} {
 		s := state{
-			status: &apiv1.Mirror{State: string(mirror.StateSyncing), Waits: "it has just come"},
+			status: &apiv1.Mirror{State: string(mirror.StateSyncing)},
 			gate:   &gateState{Tests: testsCheck, last: decision{Turn: mirror.Turn{Take: taken}}},
 		}
 		if got := s.doing(); got != want {
@@ -75,7 +76,7 @@ func TestFollowerProbesWhileOneOfItsServicesDoes(t *testing.T) {
 	busy := func(prefix string) state {
 		return state{status: &apiv1.Mirror{Prefix: prefix, State: string(mirror.StateOK)}, triggers: []*apiv1.Trigger{{Pending: true}}}
 	}
-	probing := state{status: &apiv1.Mirror{Prefix: "/app", State: string(mirror.StateOK), Notes: []string{progress.ProbeRuns}}}
+	probing := state{status: &apiv1.Mirror{Prefix: "/app", State: string(mirror.StateOK), Probing: true}}
 	all := []state{busy(api.ServicesPrefix), busy("/other"), probing}
 	for prefix, want := range map[string]apiv1.MirrorActivity_Doing{
 		api.ServicesPrefix: apiv1.MirrorActivity_DOING_PROBING,

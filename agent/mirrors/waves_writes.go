@@ -26,15 +26,15 @@ const claimKept = time.Minute
 const heldLook = wave.AskHeld + wavesAsked
 
 // heldByAbsent is the reason of a held claim that is not repeated any more.
-const heldByAbsent = "another mirror of this host lacks a stopped part of the write, and does not run"
+var heldByAbsent = progress.Reason{Kind: progress.WaitOtherMirrorDown}
 
 // claim is what one gate holds back by its own decision.
 type claim struct {
 	writes writeSet
-	ready  bool         // its waves would let them through
-	held   string       // why it will not, without names of files; empty: it waits or is ready
-	by     wave.Blocker // with held: see suspendedValue.By
-	asked  time.Time    // when the look began that made it wait for another host; zero: it waits for none
+	ready  bool            // its waves would let them through
+	held   progress.Reason // why it will not, without names of files; zero: it waits or is ready
+	by     wave.Blocker    // with held: see suspendedValue.By
+	asked  time.Time       // when the look began that made it wait for another host; zero: it waits for none
 	at     time.Time
 
 	// retries says that commands of the mirror have refused the writes, and that it tries them again with a repair: see waves_retries.go.
@@ -50,7 +50,7 @@ type claim struct {
 
 // stopped returns the writes that stay held if the claim is not repeated.
 func (c claim) stopped() writeSet {
-	if c.held != "" {
+	if !c.held.IsZero() {
 		return c.writes
 	}
 	return c.undecided
@@ -98,7 +98,7 @@ func (all *claims) set(gate string, c claim) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	c.at = time.Now()
-	if !c.ready && c.held == "" {
+	if !c.ready && c.held.IsZero() {
 		c.undecided = maps.Clone(all.byGate[gate].stopped())
 		maps.DeleteFunc(c.undecided, func(write string, _ bool) bool { return !c.writes[write] })
 	}
@@ -132,7 +132,7 @@ func (all *claims) stops(p mirror.Planned) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, c := range all.byGate {
-		if c.held != "" && c.writes[p.Version.Write.String()] {
+		if !c.held.IsZero() && c.writes[p.Version.Write.String()] {
 			return true
 		}
 	}
@@ -223,7 +223,7 @@ func (all *claims) blocking(gate string, apart map[wave.ID]bool, failed writeSet
 					linked[write] = own
 				}
 			}
-			if !other.ready && !isCheckOf(apart, other.by) && blocks.held == "" {
+			if !other.ready && !isCheckOf(apart, other.by) && blocks.held.IsZero() {
 				blocks, by, found = other, own, true
 			}
 		}
@@ -258,7 +258,7 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 		lacks = slices.Concat(lacks, s.refused)
 	}
 	if len(lacks) > 0 {
-		const why = "another mirror of this host has refused a part of the write"
+		why := progress.Reason{Kind: progress.WaitOtherMirrorFailed}
 		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(lacks), held: why, retries: len(s.unrendered) == 0})
 	}
 	if !s.runs() || s.word() == mirror.StateStarting {
@@ -280,7 +280,7 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
 	mine := claim{writes: writesOf(lacks), ready: v.Take, repairs: g.failedWrites()}
 	if v.Held {
-		mine.held, mine.by = own.brief, own.stoppedBy
+		mine.held, mine.by = own.Why.Brief(), own.stoppedBy
 	} else if !v.Take && v.Step > 0 {
 		mine.asked = own.at
 	}
@@ -290,12 +290,11 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 	switch {
 	case !blocked, v.Held:
 		return own
-	case other.held != "" && !g.mayRepair(other, lacks[0]):
-		own.brief, own.stoppedBy, own.unused = other.held, other.by, v.Take
+	case !other.held.IsZero() && !g.mayRepair(other, lacks[0]):
+		own.stoppedBy, own.unused = other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
-	case v.Take && (v.Step > 1 || other.held != "" || outdated):
-		own.brief = progress.WaitOtherMirror.String()
-		own.Turn = mirror.Turn{Why: own.brief}
+	case v.Take && (v.Step > 1 || !other.held.IsZero() || outdated):
+		own.Turn = mirror.Turn{Why: progress.Reason{Kind: progress.WaitOtherMirror}}
 	}
 	return own
 }

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/internal/progress"
 	"syncagent/internal/sys/pause"
 )
 
@@ -92,7 +92,7 @@ func (d *Steps) waitFor(ctx context.Context, s *Status, ids []string, timeout ti
 		done := slices.Contains(r.Msg.GetStored(), h.GetName()) || (stored && h.GetUnmirrored() && h.GetError() == "")
 		switch {
 		case done || !slices.Contains(ids, h.GetPeerId()):
-		case progress.SwitchedOff(h.GetError()) != "":
+		case reasons.Of(h.GetReason()).SwitchedOff():
 			out.switchedOff = append(out.switchedOff, fmt.Sprintf("%s (%s)", h.GetName(), h.GetError()))
 		default:
 			out.lacking = append(out.lacking, h.GetName()+": "+cmp.Or(h.GetError(), h.GetWaiting(), "it is not done"))

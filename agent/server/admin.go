@@ -179,7 +179,7 @@ func publicStatus(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 		Peers: publicPeers(r.Peers), NotSynced: r.NotSynced,
 	}
 	for _, a := range r.Alarms {
-		seen := &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint}
+		seen := &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint, Cause: a.Cause}
 		if i := slices.IndexFunc(r.Mirrors, func(m *apiv1.Mirror) bool { return alarm.OfMirror(a, m) }); i >= 0 {
 			seen.Subject = publicName(r.Mirrors[i], i)
 		}

@@ -15,6 +15,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/api/health/v1/healthv1connect"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/fleet"
@@ -100,7 +101,7 @@ func (s *Server) kvService(values *kv.Service) kvService {
 // handlerOptions returns the options shared by all RPC handlers: the access check, the size limit and strict JSON.
 func (s *Server) handlerOptions(ruleOf func(connect.Spec) rule) connect.HandlerOption {
 	return connect.WithHandlerOptions(
-		connect.WithInterceptors(observer{s, ruleOf}),
+		connect.WithInterceptors(observer{s, ruleOf}, reasons.ServerV010()),
 		connect.WithReadMaxBytes(maxMessage),
 		connect.WithCompression("gzip", nil, nil), // callers are on this host, and small secrets do not compress well
 		connect.WithCodec(strictJSON{"json"}),

@@ -3,9 +3,10 @@ package server
 import (
 	"strings"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/progress"
 )
 
 // causeTexts are for every viewer. They name no path, and reveal no more than the hint for the cause, which is public.
@@ -39,21 +40,20 @@ var causeTexts = map[string]string{
 	alarmcode.CauseTimeAhead:    "the agent's clock is ahead of the system clock",
 }
 
-// preamble matches what a message says before its cause: which mirror failed, how many paths it concerns, or what the agent does now.
-// Scripts read the messages and older hosts send them, so the page shortens them. A message of another form is shown whole.
-var preamble = lazyregexp.New(`^(mirror [^:]+: )?(halted: |[^:]+: \d+, first /.*?: |[^:;]+ stay in (force|use): )?`)
-
 // alarmText returns the text of an alarm's closed row, which begins with the cause if that is known, and what the open row adds.
 func alarmText(a *apiv1.Alarm) (text, detail string) {
 	message := a.GetMessage()
 	if message == "" { // the viewer may not see it
-		if known := causeTexts[alarmcode.CauseOf(a.GetHint())]; known != "" {
+		if known := causeTexts[a.GetCause()]; known != "" {
 			return known, ""
 		}
 		kind := alarmcode.Of(a.GetCode())
 		return kind.Means, kind.Detail
 	}
-	text = preamble().ReplaceAllString(message, "")
+	text = message
+	if r := reasons.Of(a.GetReason()); r.Kind == progress.Failed || r.Held {
+		text = r.String()
+	}
 	if text != message {
 		detail = message
 	}

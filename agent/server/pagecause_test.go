@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
@@ -12,7 +13,7 @@ import (
 
 // publicRow returns the row that the HTTP port shows for an alarm of another host.
 func publicRow(code, why string) pageProblem {
-	a := &apiv1.Alarm{Code: code, Hint: alarmcode.Hint(code, why), Subject: "SECRET", Message: "SECRET", Prefix: "/"}
+	a := &apiv1.Alarm{Code: code, Cause: why, Subject: "SECRET", Message: "SECRET", Prefix: "/"}
 	hosts := []*apiv1.Host{{}, {PeerId: "1", Report: &apiv1.HostReport{Alarms: []*apiv1.Alarm{a}}}}
 	s := &apiv1.StatusResponse{Peers: []*apiv1.Peer{{PeerId: "1"}}}
 	return newPageData(s, fleet.SeenBy(hosts, func(string) bool { return false })).Problems[0]
@@ -47,7 +48,9 @@ func TestPageLeadsWithTheCauseOfAMessage(t *testing.T) {
 		{"", "held back: web1: the check refused it"},
 	} {
 		message := c.before + c.cause
-		page := shownPage(t, &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Subject: "web", Message: message}}}, true)
+		status := &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Subject: "web", Message: message}}}
+		reasons.FromV010(status, true)
+		page := shownPage(t, status, true)
 		if !strings.Contains(page, `class="text">web: `+c.cause+"<") {
 			t.Errorf("the closed row for %q is not %q", message, c.cause)
 		}

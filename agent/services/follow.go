@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/progress"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 )
@@ -162,7 +163,7 @@ func amend(s *mirror.Status, output *lastOutput) {
 		s.Omitted = oneLine(err)
 	}
 	if s.State == mirror.StateIncomplete && r.Refusal != "" {
-		s.LastError = r.Refusal
+		s.LastError, s.Reason = r.Refusal, progress.Reason{}
 	}
 	output.amend(s, r.Refusal)
 	s.OnlyChecked = r.Refusal != "" && r.Checked

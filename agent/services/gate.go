@@ -10,6 +10,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/progress"
 )
 
 const (
@@ -134,11 +135,11 @@ func (g *gate) awaited() *waitError {
 }
 
 // Wait implements restartlock.User.
-func (g *gate) Wait() string {
+func (g *gate) Wait() progress.Reason {
 	if waits := g.awaited(); waits != nil {
-		return waits.Why
+		return waits.reason()
 	}
-	return ""
+	return progress.Reason{}
 }
 
 // Skip implements restartlock.User. It holds for one trial, with its undoing.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/progress"
@@ -24,13 +25,14 @@ import (
 
 // waitError says that a trial cannot begin yet. Nothing has changed, and nothing is refused.
 type waitError struct {
-	Locks []string `json:"locks"` // all that the trial needs
-	Why   string   `json:"why"`
+	Locks  []string        `json:"locks"` // all that the trial needs
+	Reason progress.Reason `json:"reason,omitzero"`
+	Why    string          `json:"why"` // Reason as a follower of 0.10.0 writes and reads it
 	// Blocked is the one of Locks that another host has or blocks. The trial keeps no other lock until it has that one.
 	Blocked string `json:"blocked,omitempty"`
 }
 
-func (e *waitError) Error() string { return e.Why }
+func (e *waitError) Error() string { return e.reason().String() }
 
 func isWait(err error) bool {
 	_, waits := errors.AsType[*waitError](err)
@@ -84,7 +86,8 @@ func takeLocks(ctx context.Context, env *Env, locks []string, last *waitError, g
 		if answer.GetGranted() {
 			continue
 		}
-		waits := &waitError{Locks: locks, Why: cmp.Or(answer.GetWhy(), restartlock.Asking(lock))}
+		why := cmp.Or(reasons.Of(answer.GetReason()), restartlock.Asking(lock))
+		waits := &waitError{Locks: locks, Why: why.V010(), Reason: why}
 		if lock == blocked || (answer.GetBlocked() && giveBack() == nil) { // after an error, the next call tries again
 			waits.Blocked = lock
 		}
@@ -97,7 +100,7 @@ func takeLocks(ctx context.Context, env *Env, locks []string, last *waitError, g
 func takeLock(ctx context.Context, env *Env, lock string) *apiv1.LockAnswer {
 	answer, err := askForTrial(ctx, env, lock, apiv1.LockRequest_NEED_WANT)
 	if err != nil {
-		return &apiv1.LockAnswer{Why: restartlock.Hindered(lock, "its agent cannot be asked", api.ErrorOf(err).Message)}
+		return &apiv1.LockAnswer{Reason: reasons.Message(restartlock.Hindered(lock, "its agent cannot be asked", api.ErrorOf(err).Message))}
 	}
 	return answer
 }

@@ -107,13 +107,13 @@ func TestG17_TrialStopsNothingBeforeItHasItsLocks(t *testing.T) {
 	h.wantLockCalls("NEED_WANT /locks/x trial", "NEED_WANT /locks/y trial")
 	wantText(t, h.stopped(), "")
 	wantText(t, h.report().Refusal+h.report().NotRun, "")
-	wantText(t, (&gate{}).Wait(), "web2 has /locks/y")
+	wantText(t, (&gate{}).Wait().String(), "web2 has /locks/y")
 
 	h.block("")
 	must(t, Make(t.Context(), h.env))
 	h.wantLockCalls("NEED_WANT /locks/x trial", "NEED_WANT /locks/y trial", "NEED_DONE trial")
 	h.wantUnits("a b")
-	wantText(t, (&gate{}).Wait(), "")
+	wantText(t, (&gate{}).Wait().String(), "")
 }
 
 func TestG17_BlockedTrialGivesItsOtherLocksBack(t *testing.T) {
@@ -165,7 +165,7 @@ func TestTrialWithoutANewFileWaitsAndIsNotRefused(t *testing.T) {
 	must(t, h.look())
 	h.wantUnits("")
 	wantText(t, h.report().NotRun, "")
-	wantText(t, (&gate{}).Wait(), "web2 has /locks/x")
+	wantText(t, (&gate{}).Wait().String(), "web2 has /locks/x")
 	h.block("")
 	must(t, h.look())
 	h.wantUnits("a")

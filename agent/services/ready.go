@@ -33,7 +33,7 @@ func AwaitServices(ctx context.Context, env *Env) error {
 	var noted []string
 	status, err := await(waiting, env, func(s *apiv1.StatusResponse) (missing *failure, broken bool) {
 		if copied := alarmsOf(s, alarmcode.Copied); len(copied) > 0 { // its services look ready, with the files of the image
-			passes := slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return alarmcode.CauseOf(a.GetHint()) == alarmcode.CauseMaybeCopy })
+			passes := slices.ContainsFunc(s.GetAlarms(), func(a *apiv1.Alarm) bool { return a.GetCause() == alarmcode.CauseMaybeCopy })
 			return &failure{brief: copied[0]}, !passes
 		}
 		all, missing, broken = definitionsHere(s)

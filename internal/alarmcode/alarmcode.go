@@ -80,19 +80,6 @@ func Hint(code, cause string) string {
 	return Of(code).Hint
 }
 
-// CauseOf is the inverse of Hint: hosts report the hint of an alarm, but not its cause. The result is empty for general advice, and for
-// advice that another release words differently.
-func CauseOf(hint string) string {
-	for _, k := range kinds {
-		for cause, advice := range k.ByCause {
-			if advice == hint {
-				return cause
-			}
-		}
-	}
-	return ""
-}
-
 // Because returns a code with its cause, for parts whose callback takes only a code and a message.
 func Because(code, cause string) string { return code + " " + cause }
 

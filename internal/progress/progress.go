@@ -1,5 +1,5 @@
 // Package progress describes how far a host is with a version of a path: stored, mirrored, or seen by its triggers. It also has the
-// verdict of a mirror on a change (verdict.go), and the reasons why a change waits (wait.go). The API, the mirrors and the network share
+// verdict of a mirror on a change (verdict.go), and the reasons why a change waits (reason.go). The API, the mirrors and the network share
 // these types. The package does no I/O, and nothing in it blocks.
 package progress
 
@@ -37,11 +37,8 @@ type Reached struct {
 // Progress says how far a host is with a list of versions.
 type Progress struct {
 	Of    []Reached // in the order of the list
-	Fault string    // why one of them is stuck, such as a trigger that failed; empty if none is
+	Fault Reason    // why one of them is stuck, such as a trigger that failed; zero if none is
 }
-
-// ProbeRuns is a note in the status of a mirror. It is part of the reports of services.
-const ProbeRuns = "the probe runs"
 
 // Done reports whether all versions have reached the stage. A path that no mirror holds only needs to be stored.
 func (p Progress) Done(want Stage) bool {
@@ -51,7 +48,7 @@ func (p Progress) Done(want Stage) bool {
 }
 
 // Decided reports whether waiting is over: all versions have reached the stage, or one is stuck.
-func (p Progress) Decided(want Stage) bool { return p.Fault != "" || p.Done(want) }
+func (p Progress) Decided(want Stage) bool { return !p.Fault.IsZero() || p.Done(want) }
 
 // The bounds of the pause between two looks at the progress.
 const (

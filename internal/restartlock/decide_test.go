@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
 
@@ -80,7 +81,7 @@ func TestExplainNamesHostTimeAndRemedy(t *testing.T) {
 		"syncagent rm '/locks/db/web2/new disk'": {Host{Since: at, Doubt: Marked, Mark: "/locks/db/web2/new disk"}, Doubtful},
 	} {
 		b.Host.Name = "web2"
-		text := b.Explain("/locks/db")
+		text := b.Explain("/locks/db").String()
 		if !strings.HasPrefix(text, "web2 ") || !strings.Contains(text, "2030-01-02T03:04:05Z") || !strings.Contains(text, remedy) {
 			t.Errorf("%q lacks the host, the time or %q", text, remedy)
 		}
@@ -90,18 +91,18 @@ func TestExplainNamesHostTimeAndRemedy(t *testing.T) {
 func TestNarrowLeavesHostAndCauseButNoPath(t *testing.T) {
 	const prefix, more = "/locks/hidden", "; `syncagent status` on the waiting host shows more"
 	marked := Blocker{Host{Name: "web2", Doubt: Marked, Mark: prefix + "/web2/hidden mark"}, Doubtful}.Explain(prefix)
-	for text, want := range map[string]string{
-		"a change waits: " + marked: "a change waits: web2 blocks a restart lock: it has been marked as down since 0001-01-01T00:00:00Z" + more,
-		Asking(prefix):              "this host asks for a restart lock: the other hosts have yet to answer" + more,
+	for why, want := range map[progress.Reason]string{
+		marked:         "web2 blocks a restart lock: it has been marked as down since 0001-01-01T00:00:00Z" + more,
+		Asking(prefix): "this host asks for a restart lock: the other hosts have yet to answer" + more,
 		Hindered(prefix, "it has no rules", "add "+prefix+" read"): "this host cannot take a restart lock: it has no rules" + more,
-		"it waits for the restart lock " + prefix:                  "it waits for a restart lock" + more, // from 0.8.0, or cut short
-		"it has just come": "it has just come",
+		{Kind: progress.WaitLock}:                                  "it waits for a restart lock",
 	} {
-		if got := Narrow(text, func(string) bool { return false }); got != want {
-			t.Errorf("%q became %q, want %q", text, got, want)
+		got := why.Narrow(func(string) bool { return false })
+		if got.String() != want || got.V010() != want || got.Lock+got.Remedy != "" {
+			t.Errorf("%q became %#v, want %q", why, got, want)
 		}
 	}
-	if got := Narrow(marked, func(asked string) bool { return asked == prefix }); got != marked {
+	if got := marked.Narrow(func(asked string) bool { return asked == prefix }); got != marked {
 		t.Errorf("a reader of the prefix got %q", got)
 	}
 }

@@ -1,5 +1,7 @@
 package restartlock
 
+import "syncagent/internal/progress"
+
 // User takes locks for the changes of one mirror. None of its methods blocks, and all are safe for concurrent use.
 type User interface {
 	// AtGate reports whether a change has all locks that it needs. It is called whenever the mirror or its waves may have moved on.
@@ -8,8 +10,8 @@ type User interface {
 	AtGate(paths []string, due bool) bool
 	// MayRun reports whether a command may start now, and asks for its locks otherwise. It is called again until it may.
 	MayRun() bool
-	// Wait says why the mirror waits for a lock; empty: it does not.
-	Wait() string
+	// Wait says why the mirror waits for a lock; zero: it does not.
+	Wait() progress.Reason
 	// Skip lets the next run start without the lock, because an operator has said so.
 	Skip()
 }

@@ -48,7 +48,8 @@ func (b *board) view(read func(Status)) {
 	if s.ProbeFails != "" {
 		s.Notes = append(s.Notes, s.ProbeFails)
 	}
-	if b.probing.Load() {
+	s.Probing = b.probing.Load()
+	if s.Probing {
 		s.Notes = append(s.Notes, progress.ProbeRuns)
 	}
 	read(s)

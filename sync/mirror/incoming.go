@@ -229,7 +229,7 @@ func (d *delayer) addFaults(faults map[string]pathFault) {
 	}
 	for _, p := range d.stepper.Standing().Delayed {
 		if _, other := faults[p]; !other {
-			faults[p] = pathFault{whyNoRoom, d.desired.Files[p].Version, progress.FaultNoRoom}
+			faults[p] = pathFault{progress.Fault(whyNoRoom), d.desired.Files[p].Version, progress.FaultNoRoom}
 		}
 	}
 }

@@ -199,7 +199,7 @@ func TestChangeIsHeldUntilThereIsRoom(t *testing.T) {
 			b.t.Errorf("status: %+v", s)
 		}
 		for _, path := range []string{"/p/page", "/p/1.js"} {
-			if p, _ := b.m.Progress(path); p.Fault != whyNoRoom || p.Next.Result != progress.ResultUnjudged {
+			if p, _ := b.m.Progress(path); p.Fault.String() != whyNoRoom || p.Next.Result != progress.ResultUnjudged {
 				b.t.Errorf("%s: %+v", path, p)
 			}
 		}

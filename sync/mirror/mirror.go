@@ -11,6 +11,7 @@ import (
 
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/filter"
+	"syncagent/internal/progress"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/fsys"
@@ -132,12 +133,17 @@ type Status struct {
 	StillOpen   string    // which files have long been unpublished because they are open for writing; it is among Notes
 	Omitted     string    // why the command has left out a part of its work, although it succeeded; only a caller can know and set that
 	Stopped     []string  // the paths of the values with a TTL that this mirror has refused or holds back, sorted; nobody changes it
-	Waits       string    // why a change waits for other hosts, none of which has stopped it; empty: none waits
 	Notes       []string  // what to know although nothing failed
 	LastChange  time.Time // when files last changed
 	LastCheck   time.Time // when everything was last compared
 	ProbeFails  string    // the one of Notes which says that the probe fails after a forced step; empty: it does not
 	KeepsVoid   bool      // LastError says that the file of a Composer has an expired or revoked value
+	Probing     bool      // the probe runs; Notes say so, too
+
+	// Reason has the fields of the main problem in LastError; it may be zero.
+	Reason progress.Reason
+	// Waits says why a change waits for other hosts, none of which has stopped it; zero: none waits.
+	Waits progress.Reason
 
 	// SharedOutput is the part of LastOutput that hosts may see if they may read SharedScope. Only a caller can know and set that.
 	SharedOutput, SharedScope string
@@ -286,9 +292,13 @@ func (m *Mirror) setError(err error) (state State, changed bool) {
 	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EACCES):
 		why = alarmcode.CauseDenied
 	}
+	var reason progress.Reason
+	if halt, is := errors.AsType[*rootdir.HaltError](err); is {
+		reason = progress.Fault(halt.Reason)
+	}
 	m.board.set(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()
-		s.State, s.LastError, s.Cause = state, err.Error(), why
+		s.State, s.LastError, s.Cause, s.Reason = state, err.Error(), why, reason
 		s.Failure, s.KeepsVoid = err, errors.Is(err, errKeepsVoid)
 	})
 	return state, changed

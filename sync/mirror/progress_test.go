@@ -13,7 +13,7 @@ func TestProgress(t *testing.T) {
 	b := newBench(t)
 	b.opt.Exclude = []string{"*.tmp"}
 	m := b.mirror()
-	if p, mirrored := m.Progress("/p/a"); !mirrored || !p.Version.IsZero() || p.Fault != "" {
+	if p, mirrored := m.Progress("/p/a"); !mirrored || !p.Version.IsZero() || !p.Fault.IsZero() {
 		t.Errorf("before it ran: %+v, %v", p, mirrored)
 	}
 	v := b.src.write(put("/p/a", "1"), put("/p/d/x", "1"))
@@ -32,7 +32,7 @@ func TestProgress(t *testing.T) {
 	if err := os.Remove(b.path("d/x")); err != nil {
 		t.Fatal(err)
 	}
-	if p, _ := m.Progress("/p/d/x"); !p.Missing || p.Fault != "" {
+	if p, _ := m.Progress("/p/d/x"); !p.Missing || !p.Fault.IsZero() {
 		t.Errorf("somebody removed the file: %+v", p)
 	}
 	b.src.write(del("/p/a"))
@@ -41,29 +41,29 @@ func TestProgress(t *testing.T) {
 	if err := once(); !errors.Is(err, ErrIncomplete) {
 		t.Fatal(err)
 	}
-	if p, _ := m.Progress("/p/a"); !p.Version.IsZero() || p.Fault != "" {
+	if p, _ := m.Progress("/p/a"); !p.Version.IsZero() || !p.Fault.IsZero() {
 		t.Errorf("deleted: %+v", p)
 	}
-	if p, _ := m.Progress("/p/b"); p.Fault == "" || p.FaultOf != v {
+	if p, _ := m.Progress("/p/b"); p.Fault.IsZero() || p.FaultOf != v {
 		t.Errorf("in the way: %+v", p)
 	}
-	if p, _ := m.Progress("/p/.syncagent-x"); p.Fault == "" {
+	if p, _ := m.Progress("/p/.syncagent-x"); p.Fault.IsZero() {
 		t.Errorf("a name of the mirror's own: %+v", p)
 	}
 	if err := errors.Join(os.RemoveAll(b.dir), os.Mkdir(b.dir, 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if p, _ := m.Progress("/p/d/x"); !p.Missing || p.Fault != "" {
+	if p, _ := m.Progress("/p/d/x"); !p.Missing || !p.Fault.IsZero() {
 		t.Errorf("the directory was emptied, and is filled again: %+v", p)
 	}
 	b.write("theirs", "1")
-	if p, _ := m.Progress("/p/d/x"); !p.Missing || p.Fault == "" {
+	if p, _ := m.Progress("/p/d/x"); !p.Missing || p.Fault.IsZero() {
 		t.Errorf("it is another directory: %+v", p)
 	}
 	if err := once(); !errors.Is(err, ErrHalted) {
 		t.Fatal(err)
 	}
-	if p, _ := m.Progress("/p/d/x"); !p.Missing || p.Fault != "the mirror is halted" {
+	if p, _ := m.Progress("/p/d/x"); !p.Missing || p.Fault.String() != "the mirror is halted" {
 		t.Errorf("halted: %+v", p)
 	}
 }

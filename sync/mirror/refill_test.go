@@ -87,7 +87,7 @@ func TestRefusedRefillStopsOnlyWhatWasRefusedBefore(t *testing.T) {
 	tells := func(want progress.Result) func() bool {
 		return func() bool {
 			p, _ := m.Progress("/p/b")
-			return p.Fault == whyNoRefill && p.Next.Result == want
+			return p.Fault.String() == whyNoRefill && p.Next.Result == want
 		}
 	}
 	eventually(t, "it stays refused", tells(progress.ResultRefused))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/trigger"
 )
@@ -106,7 +107,7 @@ func TestReturnToTheBytesOfTheFileIsARenewal(t *testing.T) {
 // stopWithBackends has the mirror stop a bad site, by its own commands or because of another host.
 func (g *guardedBench) stopWithBackends() {
 	g.stopBadSite(backend("one", "1"))
-	decideWaiting(g.m, Turn{Held: true, Why: "h1 stopped it", Culprit: "/p/site"})
+	decideWaiting(g.m, Turn{Held: true, Why: progress.Reason{Kind: progress.WaitStopped, Host: "h1", Cause: "no"}, Culprit: "/p/site"})
 	eventually(g.t, "the stop is reported", func() bool { s := g.m.Status().State; return s == StateHeld || s == StateIncomplete })
 }
 
@@ -116,7 +117,7 @@ func (g *guardedBench) awaitAside(state string, done func() bool) {
 	eventually(g.t, "the files are "+state, func() bool {
 		waiting, turn := g.m.Snapshot().Aside(), Turn{Take: true}
 		if slices.ContainsFunc(waiting, func(p Planned) bool { return p.Path == "/p/wrong" }) {
-			turn = Turn{Held: true, Why: "h1 stopped it", Culprit: "/p/wrong"}
+			turn = Turn{Held: true, Why: progress.Reason{Kind: progress.WaitStopped, Host: "h1", Cause: "no"}, Culprit: "/p/wrong"}
 		}
 		g.m.Decide(Decision{Aside: Ruling{About: waiting, Turn: turn}})
 		return stateOf(g.dir) == state && (done == nil || done())
@@ -136,7 +137,7 @@ func TestG14_BackendsPassAStoppedChange(t *testing.T) {
 		g.src.write(backend("two", "2"))
 		g.awaitAside("one=1 site=good two=2", nil)
 		g.src.write(backend("wrong", "bad"))
-		g.awaitAside("one=1 site=good two=2", func() bool { p, _ := g.m.Progress("/p/wrong"); return p.Fault != "" })
+		g.awaitAside("one=1 site=good two=2", func() bool { p, _ := g.m.Progress("/p/wrong"); return !p.Fault.IsZero() })
 		g.restart()
 		g.src.write(del("/p/one"))
 		g.src.write(backend("two", "22"))
@@ -194,7 +195,7 @@ func TestG14_StoppedBackendStaysStoppedWhenAnotherOneIsGone(t *testing.T) {
 	g.src.write(backend("first", "bad"))
 	g.awaitStopped(1)
 	g.src.write(backend("second", "bad"))
-	eventually(t, "the second is refused", func() bool { p, _ := g.m.Progress("/p/second"); return p.Fault != "" })
+	eventually(t, "the second is refused", func() bool { p, _ := g.m.Progress("/p/second"); return !p.Fault.IsZero() })
 	g.src.write(del("/p/first"))
 	g.src.write(backend("two", "2"))
 	g.await("one=1 two=2")

@@ -154,7 +154,7 @@ func TestSingleFileComesBack(t *testing.T) {
 	b.opt = b.single("a*")
 	m := b.run()
 	eventually(t, "written", func() bool { return m.Status().State == StateOK })
-	if p, mirrored := m.Progress("/p/a*"); !mirrored || p.Missing || p.Fault != "" {
+	if p, mirrored := m.Progress("/p/a*"); !mirrored || p.Missing || !p.Fault.IsZero() {
 		t.Errorf("progress %+v, %v", p, mirrored)
 	}
 	if _, mirrored := m.Progress("/p/b"); mirrored {

@@ -108,9 +108,6 @@ func (s *session) problems(reasons map[string]string, most int) (first []Problem
 	return first
 }
 
-// HeldBack begins the Fault of a path whose change waits because of another host.
-const HeldBack = step.HeldBack
-
 // WaitsForTurn begins the note about a change that waits for other hosts, and that none has stopped.
 const WaitsForTurn = "a change waits for its turn: "
 
@@ -122,31 +119,63 @@ func (s *session) pathFaults() map[string]pathFault {
 	faults := make(map[string]pathFault, len(reasons)+len(found.held))
 	for p := range s.board.keptEdits() {
 		b, _ := s.j.Base(p)
-		faults[p] = pathFault{reason: whyEditStays, version: b.Version}
+		faults[p] = pathFault{reason: progress.Fault(whyEditStays), version: b.Version}
 	}
 	for p, why := range reasons {
 		if _, drifted := found.drifted[p]; !drifted {
-			faults[p] = pathFault{reason: why, version: s.desired.Files[p].Version}
+			faults[p] = pathFault{reason: s.reasonOf(p, why), version: s.desired.Files[p].Version}
 		}
 	}
 	for p := range now.Pending.Files {
-		if f, fails := faults[p]; fails && s.stepper.Held() != "" {
+		if f, fails := faults[p]; fails && !s.stepper.Held().IsZero() {
 			faults[p] = pathFault{f.reason, f.version, progress.FaultHeld}
 		}
 	}
 	for p, why := range found.retained {
-		faults[p] = pathFault{reason: why}
+		faults[p] = pathFault{reason: progress.Fault(why)}
 	}
 	for p := range found.held {
-		faults[p] = pathFault{reason: "its removal is held, as the mirror would lose all or too many of its files", kind: progress.FaultRemoval}
+		const why = "its removal is held, as the mirror would lose all or too many of its files"
+		faults[p] = pathFault{reason: progress.Fault(why), kind: progress.FaultRemoval}
 	}
 	for p := range now.Pending.Waiting() {
 		if now.Pending.Decision.Held {
-			faults[p] = pathFault{HeldBack + now.Pending.Decision.Why, s.desired.Files[p].Version, progress.FaultStopped}
+			faults[p] = pathFault{now.Pending.Decision.Why.HeldBack(), s.desired.Files[p].Version, progress.FaultStopped}
 		}
 	}
 	s.delayer.addFaults(faults)
 	return faults
+}
+
+// reasonOf returns the fields of the text that the stepper has recorded for a path.
+func (s *session) reasonOf(path, why string) progress.Reason {
+	aside := s.gate.SetAside()[s.desired.Absolute(path)].WhyHeld().HeldBack()
+	for _, held := range []progress.Reason{s.stepper.Held(), aside} {
+		if why == held.String() {
+			return held
+		}
+	}
+	return progress.Fault(why)
+}
+
+// mainProblem returns the fields of the first problem that result names.
+func (s *session) mainProblem(reasons map[string]string) progress.Reason {
+	found := s.todo.found()
+	if len(found.held) > 0 {
+		return progress.Fault(fmt.Sprintf("%v: %d", ErrHeld, len(found.held)))
+	}
+	if len(found.retained) > 0 {
+		reasons = found.retained
+	}
+	if len(reasons) == 0 {
+		return progress.Reason{}
+	}
+	first := slices.Min(slices.Collect(maps.Keys(reasons)))
+	problem := s.reasonOf(first, reasons[first])
+	if !problem.Held {
+		problem.Path = s.problems(reasons, 1)[0].Path
+	}
+	return problem
 }
 
 // report brings the status up to date after a pass. Void is the result of describeVoid.
@@ -159,16 +188,18 @@ func (s *session) report(void string) {
 		state, why = StateIncomplete, verdict.Error()
 	}
 	reasons := s.reasons()
+	reason := s.mainProblem(reasons)
 	if len(found.held)+len(found.retained) > 0 || onlyEditsStay(reasons) {
 		state = StateHeld
 	}
 	waiting, turn := len(now.Pending.Waiting()), now.Pending.Decision
 	if waiting > 0 && turn.Held {
-		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+HeldBack+turn.Why
+		reason = turn.Why.HeldBack()
+		state, why = StateHeld, strings.TrimPrefix(why+"; ", "; ")+reason.String()
 	}
 	held := s.stepper.Held()
-	if held != "" {
-		state, why = StateHeld, HeldBack+held
+	if !held.IsZero() {
+		state, why, reason = StateHeld, held.String(), held
 	}
 	if s.todo.outdatedWrites() > 0 || s.settler.unsettled() || waiting > 0 && state == StateOK {
 		state = StateSyncing
@@ -176,7 +207,7 @@ func (s *session) report(void string) {
 	delay := s.delayer.delay()
 	if delay == step.LongDelay {
 		state = StateHeld
-		why = strings.TrimSuffix(s.delayer.describe()+"; "+why, "; ")
+		why, reason = prepend(s.delayer.describe(), why, reason)
 	} else if delay == step.BriefDelay && state == StateOK {
 		state = StateSyncing
 	}
@@ -184,7 +215,8 @@ func (s *session) report(void string) {
 		state = StateStarting
 	}
 	if denied := s.denial.err; denied != nil {
-		state, why = StateFailing, strings.TrimSuffix(denied.Error()+"; "+why, "; ")
+		state = StateFailing
+		why, reason = prepend(denied.Error(), why, reason)
 	}
 	problems, faults := s.problems(reasons, maxProblems), s.pathFaults()
 	keepsVoid := void != "" && why != ""
@@ -194,7 +226,7 @@ func (s *session) report(void string) {
 			problems[n].Reason += "; " + void
 		}
 	}
-	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || held != "", reasons)
+	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || !held.IsZero(), reasons)
 	onlyWaits := state == StateSyncing && waiting > 0 && verdict == nil
 	if onlyWaits && !s.stepper.IsStopped() {
 		mainCause = cmp.Or(mainCause, alarmcode.CauseTurn)
@@ -212,17 +244,17 @@ func (s *session) report(void string) {
 		}
 		st.Cause, st.Stopped, st.TooOpen = mainCause, stopped, strings.Join(tooOpen, "; ")
 		st.StillOpen = s.openFiles.alarm()
-		st.KeepsVoid, st.Failure = keepsVoid, s.denial.err
+		st.KeepsVoid, st.Failure, st.Reason = keepsVoid, s.denial.err, reason
 		st.State, st.LastError, st.LastOutput, st.Problems = state, why, s.commands.output(reasons), problems
 		for _, n := range notes {
 			if !slices.Contains(st.Notes, n) {
 				s.o.Log.Warn("mirror", "dir", s.o.Dir, "note", n)
 			}
 		}
-		st.Notes, st.Waits = notes, ""
+		st.Notes, st.Waits = notes, progress.Reason{}
 		if waiting > 0 && !turn.Held {
-			st.Waits = cmp.Or(turn.Why, progress.WaitJustCome.String())
-			st.Notes = append(st.Notes, WaitsForTurn+turn.Why)
+			st.Waits = cmp.Or(turn.Why, progress.Reason{Kind: progress.WaitJustCome})
+			st.Notes = append(st.Notes, WaitsForTurn+st.Waits.String())
 		}
 		if delay == step.BriefDelay {
 			st.Notes = append(st.Notes, s.delayer.describe())
@@ -233,6 +265,14 @@ func (s *session) report(void string) {
 			st.LastChange = st.LastCheck
 		}
 	})
+}
+
+// prepend puts a problem before an error. The reason of that error is then no longer the main one, unless it says that a change is held.
+func prepend(problem, why string, reason progress.Reason) (string, progress.Reason) {
+	if !reason.Held {
+		reason = progress.Reason{}
+	}
+	return strings.TrimSuffix(problem+"; "+why, "; "), reason
 }
 
 // mainCause returns why the mirror is held, or else why it is incomplete.
@@ -349,8 +389,8 @@ type Progress struct {
 	Unchecked bool
 	// Due names the triggers of which no run has seen the path's last change.
 	Due []string
-	// Fault says why the file cannot be as wanted; empty: no reason is known.
-	Fault string
+	// Fault says why the file cannot be as wanted; zero: no reason is known.
+	Fault progress.Reason
 	// FaultOf is the version that Fault concerns; zero: any.
 	FaultOf record.Version
 	// Kind is that of Fault.
@@ -369,7 +409,7 @@ type Progress struct {
 
 // pathFault says why a path is not as wanted, and in which version.
 type pathFault struct {
-	reason  string
+	reason  progress.Reason
 	version record.Version
 	kind    progress.FaultKind
 }
@@ -394,11 +434,11 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	known, state, unchecked := m.board.fault(rel)
 	p.Fault, p.FaultOf, p.Kind, p.Unchecked = known.reason, known.version, known.kind, unchecked
 	switch {
-	case p.Fault != "":
+	case !p.Fault.IsZero():
 	case layout.CheckName(rel) != "":
-		p.Fault = layout.CheckName(rel)
+		p.Fault = progress.Fault(layout.CheckName(rel))
 	case state == StateHalted, state == StateFailing:
-		p.Fault, p.Kind = "the mirror is "+string(state), progress.FaultMirror
+		p.Fault, p.Kind = progress.Fault("the mirror is "+string(state)), progress.FaultMirror
 	}
 	if j == nil {
 		return p, true
@@ -412,7 +452,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	}
 	if p.Kind == progress.FaultNoRoom {
 		p.Next = progress.Verdict{Result: progress.ResultUnjudged}
-	} else if p.Fault != "" {
+	} else if !p.Fault.IsZero() {
 		p.Next = verdictOnAbsent(j.Summary().Verdict)
 	}
 	p = m.withAside(path, p)
@@ -423,17 +463,17 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
-	if p.Fault == whyEditStays && p.FaultOf == p.Version { // that is no verdict on the version, which must not stop on other hosts
+	if p.Fault == progress.Fault(whyEditStays) && p.FaultOf == p.Version { // that is no verdict on the version, which must not stop on other hosts
 		p.Missing = true
 		p.Next = progress.Verdict{Result: progress.ResultUnjudged}
 	}
 	if p.Version.IsZero() {
 		p = m.withUnmanaged(j, rel, p)
 	}
-	if p.Fault == "" && j.Summary().Header.ID != "" && !m.marked() {
+	if p.Fault.IsZero() && j.Summary().Header.ID != "" && !m.marked() {
 		p.Missing = true
 		if m.continuation(j) == halts { // else it comes back by itself
-			p.Fault, p.Kind = "the directory of the mirror is gone, or was emptied or replaced", progress.FaultMirror
+			p.Fault, p.Kind = progress.Fault("the directory of the mirror is gone, or was emptied or replaced"), progress.FaultMirror
 		}
 	}
 	return p, true
@@ -448,11 +488,11 @@ func (m *Mirror) withAside(path string, p Progress) Progress {
 	p.Aside, p.FaultOf, p.Kind, p.Next = true, a.Planned.Version, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	switch {
 	case a.Held != "": // its text may name other paths
-		p.Fault, p.Kind = HeldBack+progress.WaitStoppedAside.String(), progress.FaultHeld
+		p.Fault, p.Kind = progress.Reason{Kind: progress.WaitStoppedAside, Held: true}, progress.FaultHeld
 	case a.Refusal.Why != "":
-		p.Fault, p.Next = a.Refusal.Why, a.Refusal.Verdict()
+		p.Fault, p.Next = progress.Fault(a.Refusal.Why), a.Refusal.Verdict()
 	case m.kind.composer != nil:
-		p.Fault = ""
+		p.Fault = progress.Reason{}
 	}
 	return p
 }

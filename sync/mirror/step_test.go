@@ -163,7 +163,7 @@ func TestStepsApplyOnTopOfTheLastGoodState(t *testing.T) {
 		g.await("logo=2 site=good")
 		eventually(t, "the rollout is not blamed", func() bool {
 			p, _ := g.m.Progress("/p/logo")
-			return p.Fault == "" && !p.Trial && len(p.Due) == 0 && stateOf(g.dir) == "logo=2 site=good"
+			return p.Fault.IsZero() && !p.Trial && len(p.Due) == 0 && stateOf(g.dir) == "logo=2 site=good"
 		})
 		g.stop()
 		if err := os.WriteFile(g.path("site"), []byte("edited"), 0o644); err != nil {
@@ -224,7 +224,7 @@ func TestRefusalOutlivesARestart(t *testing.T) {
 	before := g.runs()
 	g.restart()
 	g.awaitStopped(1)
-	if p, _ := g.m.Progress("/p/site"); !strings.Contains(p.Fault, "rolled back") || !slices.Equal(g.runs(), before) {
+	if p, _ := g.m.Progress("/p/site"); !strings.Contains(p.Fault.String(), "rolled back") || !slices.Equal(g.runs(), before) {
 		t.Errorf("fault %q; the command saw %q", p.Fault, g.runs())
 	}
 	g.opt.Trial = []string{"another"}
@@ -269,7 +269,7 @@ func TestRepairIsNotBlamedForAnOwedRun(t *testing.T) {
 	})
 	g.src.write(put("/p/site", "repaired"))
 	g.restart()
-	if p, _ := g.m.Progress("/p/site"); p.Fault != "" || p.Failed == "" || len(g.m.Snapshot().Waiting()) != 1 {
+	if p, _ := g.m.Progress("/p/site"); !p.Fault.IsZero() || p.Failed == "" || len(g.m.Snapshot().Waiting()) != 1 {
 		t.Errorf("progress %+v, waiting %v", p, g.m.Snapshot().Waiting())
 	}
 }

@@ -73,8 +73,8 @@ func (t Text) WithVerdictOn(path string, p Progress) Progress {
 // WithRefusalOf returns the progress of a composed file for a version of a value that it lacks. If that was refused, it stays so in
 // every text with other backends. Why is the fault to report.
 func (t Text) WithRefusalOf(path string, v record.Version, why string, p Progress) Progress {
-	if r, refused := t.m.gate.RefusalOf(path, v); refused && p.Fault == "" {
-		p.Fault, p.Kind, p.Next = why, progress.FaultLocal, verdictOnAbsent(r.Verdict())
+	if r, refused := t.m.gate.RefusalOf(path, v); refused && p.Fault.IsZero() {
+		p.Fault, p.Kind, p.Next = progress.Fault(why), progress.FaultLocal, verdictOnAbsent(r.Verdict())
 	}
 	return p
 }

@@ -30,7 +30,7 @@ func TestUnmanagedFilesAreNamed(t *testing.T) {
 		eventually(t, "the first pass", func() bool { return m.Status().State == StateOK })
 		for _, rel := range append(others, "key", "d/key", "link", "d", "d/own", "deleted", "key/below") {
 			p, _ := m.Progress("/p/" + rel)
-			if p.Unmanaged != slices.Contains(want, b.path(rel)) || p.Missing || p.Fault != "" { // waves go by the last two
+			if p.Unmanaged != slices.Contains(want, b.path(rel)) || p.Missing || !p.Fault.IsZero() { // waves go by the last two
 				t.Errorf("swap %s, %s: %+v", swap, rel, p)
 			}
 		}

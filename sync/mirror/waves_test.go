@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"syncagent/internal/progress"
 )
 
 // text returns what is in a file; empty: there is none.
@@ -26,9 +28,9 @@ func TestChangeWaitsForItsTurn(t *testing.T) {
 		eventually(t, "the change waits", func() bool { return len(m.Snapshot().Waiting()) == 3 })
 		b.src.write(put("/p/a", "3"))
 		eventually(t, "the status says for whom", func() bool {
-			decideWaiting(m, Turn{Why: "web1 is trying it"})
+			decideWaiting(m, Turn{Why: progress.Reason{Kind: progress.WaitTrying, Host: "web1"}})
 			s := m.Status()
-			return s.State == StateSyncing && len(s.Notes) == 1 && strings.HasSuffix(s.Notes[0], "web1 is trying it")
+			return s.State == StateSyncing && len(s.Notes) == 1 && strings.HasSuffix(s.Notes[0], "web1 is testing the change")
 		})
 		if got := b.text("a") + b.text("b") + b.text("c"); got != "11" {
 			t.Errorf("%s: the files are %q before the turn", swap, got)
@@ -68,11 +70,12 @@ func TestChangeIsHeldBackUntilSomebodyTakesIt(t *testing.T) {
 	m := b.run()
 	eventually(t, "filled", func() bool { return b.text("a") == "1" })
 	b.src.write(put("/p/a", "2"))
+	stop := progress.Reason{Kind: progress.WaitStopped, Host: "web1", Cause: "no"}
 	eventually(t, "it is held back", func() bool {
-		decideWaiting(m, Turn{Held: true, Why: "web1 refused it"})
+		decideWaiting(m, Turn{Held: true, Why: stop})
 		p, _ := m.Progress("/p/a")
 		s := m.Status()
-		return s.State == StateHeld && strings.HasSuffix(s.LastError, "held back: web1 refused it") && p.Fault == HeldBack+"web1 refused it"
+		return s.State == StateHeld && strings.HasSuffix(s.LastError, "held back: web1 stopped it: no") && s.Reason == stop.HeldBack() && p.Fault == s.Reason
 	})
 	decideWaiting(m, Turn{Take: true})
 	eventually(t, "it is live", func() bool { return b.text("a") == "2" && m.Status().State == StateOK })

@@ -3,6 +3,8 @@ package wave
 import (
 	"testing"
 	"time"
+
+	"syncagent/internal/progress"
 )
 
 // follower is the host 50 of 100. It is connected only to its guide, the host 40. All others wait, unless answers says otherwise.
@@ -174,7 +176,7 @@ func TestFirstHostOfALargeNetworkAsksEachMemberOnce(t *testing.T) {
 
 func TestFollowersHearAtOnceOfAllButTheNextHostInTheWay(t *testing.T) {
 	t.Parallel()
-	old := Verdict{Step: 2, Who: ID{2}, Why: "is trying it", Obstacle: Blocker{Host: ID{2}}}
+	old := Verdict{Step: 2, Who: ID{2}, Why: progress.Reason{Kind: progress.WaitTrying}, Obstacle: Blocker{Host: ID{2}}}
 	for name, change := range map[string]func(*Verdict){
 		"": func(v *Verdict) {
 			v.Who, v.Obstacle, v.Again = ID{3}, Blocker{Host: ID{3}, Silent: time.Second}, time.Second

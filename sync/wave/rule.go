@@ -133,34 +133,34 @@ func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
 func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
 	case t.refused*many > t.healthy:
-		why := progress.Wait{Kind: progress.WaitStopped, Cause: t.refusal.fault}
-		return Verdict{Held: true, Again: AskHeld, Who: t.refusal.id, Why: why.String()}
+		why := progress.Reason{Kind: progress.WaitStopped, Cause: t.refusal.fault}
+		return Verdict{Held: true, Again: AskHeld, Who: t.refusal.id, Why: why}
 	case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):
 		return t.tooManyLost()
 	case room:
 		return Verdict{Take: true}
 	case t.trying != nil && t.trying.kind == Tries:
-		return Verdict{Again: askTrying(t.trying.since), Who: t.trying.id, Why: progress.WaitTrying.String()}
+		return Verdict{Again: askTrying(t.trying.since), Who: t.trying.id, Why: progress.Reason{Kind: progress.WaitTrying}}
 	case t.trying != nil:
-		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: progress.WaitSoaking.String()}
+		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: progress.Reason{Kind: progress.WaitSoaking}}
 	case t.absent != nil:
-		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: progress.WaitAbsent.String()}
+		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: progress.Reason{Kind: progress.WaitAbsent}}
 	case t.next != nil:
-		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: progress.WaitNext.String()}
+		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: progress.Reason{Kind: progress.WaitNext}}
 	}
-	return Verdict{Again: 5 * time.Second, Why: progress.WaitOthers.String()}
+	return Verdict{Again: 5 * time.Second, Why: progress.Reason{Kind: progress.WaitOthers}}
 }
 
 // tooManyLost is the verdict if no further host may take the place of a lost one. It names one that has given a reason, if there is any.
 func (t *tally) tooManyLost() Verdict {
-	h, why := t.lost[len(t.lost)-1], progress.Wait{Kind: progress.WaitLost}
+	h, why := t.lost[len(t.lost)-1], progress.Reason{Kind: progress.WaitLost}
 	for _, other := range t.lost {
 		if other.fault != "" {
-			h, why = other, progress.Wait{Kind: progress.WaitStopped, Cause: other.fault}
+			h, why = other, progress.Reason{Kind: progress.WaitStopped, Cause: other.fault}
 		}
 	}
 	why.Lost = len(t.lost)
-	return Verdict{Held: true, Again: AskHeld, Who: h.id, Why: why.String()}
+	return Verdict{Held: true, Again: AskHeld, Who: h.id, Why: why}
 }
 
 // settles reports whether a verdict stands without the hosts that come after the tallied ones.

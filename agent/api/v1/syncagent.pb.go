@@ -598,7 +598,7 @@ func (x MirrorActivity_Doing) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorActivity_Doing.Descriptor instead.
 func (MirrorActivity_Doing) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type PathMode_State int32
@@ -656,7 +656,7 @@ func (x PathMode_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PathMode_State.Descriptor instead.
 func (PathMode_State) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type Verdict_Result int32
@@ -714,7 +714,7 @@ func (x Verdict_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Result.Descriptor instead.
 func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50, 0}
 }
 
 type MirrorHold_Kind int32
@@ -801,7 +801,7 @@ func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorHold_Kind.Descriptor instead.
 func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61, 0}
 }
 
 type WaveAnswer_Kind int32
@@ -860,7 +860,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143, 0}
 }
 
 type LockRequest_Need int32
@@ -916,7 +916,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -2318,7 +2318,10 @@ type HostProgress struct {
 	Uses *FileUses `protobuf:"bytes,30,opt,name=uses,proto3" json:"uses,omitempty"`
 	// Only from Rollout with removals: the version that its files have. For several paths, the newest one that is older than every change
 	// which they lack. Empty: it has no such file. Absent: not known.
-	Live          *string `protobuf:"bytes,31,opt,name=live,proto3,oneof" json:"live,omitempty"`
+	Live *string `protobuf:"bytes,31,opt,name=live,proto3,oneof" json:"live,omitempty"`
+	// The fields of error and of waiting. Each is present if its text is not empty.
+	Reason        *Reason `protobuf:"bytes,32,opt,name=reason,proto3" json:"reason,omitempty"`
+	WaitReason    *Reason `protobuf:"bytes,33,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2451,6 +2454,171 @@ func (x *HostProgress) GetLive() string {
 	return ""
 }
 
+func (x *HostProgress) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+func (x *HostProgress) GetWaitReason() *Reason {
+	if x != nil {
+		return x.WaitReason
+	}
+	return nil
+}
+
+// Reason says why a host is not done with a change. Decide by these fields: the text beside them is for people, and may change.
+type Reason struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Stable, such as "soaking", "stopped" or "failed". A later release may add others.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The host that the change waits for, or that has stopped it; may be empty.
+	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	// The wave that the change is in, from 1 to steps. 0: not known.
+	Step  uint32 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
+	Steps uint32 `protobuf:"varint,4,opt,name=steps,proto3" json:"steps,omitempty"`
+	// The path that has failed, or else the last one of the change, and the number of paths in the change.
+	Path  string `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
+	Paths uint32 `protobuf:"varint,6,opt,name=paths,proto3" json:"paths,omitempty"`
+	// Text for people, such as why host has refused the change; may be empty.
+	Cause string `protobuf:"bytes,7,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The mirror does not try the change, and waiting alone changes nothing.
+	Held bool `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`
+	// The name of the mirror; may be empty.
+	Mirror string `protobuf:"bytes,9,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// How many hosts the change may have taken down, if those are too many for another one to try.
+	Lost uint32 `protobuf:"varint,10,opt,name=lost,proto3" json:"lost,omitempty"`
+	// The prefix of a restart lock, and text that says how to end the wait for it.
+	Lock   string `protobuf:"bytes,11,opt,name=lock,proto3" json:"lock,omitempty"`
+	Remedy string `protobuf:"bytes,12,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	// Fields are left out, because the caller may not read them.
+	Withheld      bool `protobuf:"varint,13,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reason) Reset() {
+	*x = Reason{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reason) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reason) ProtoMessage() {}
+
+func (x *Reason) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reason.ProtoReflect.Descriptor instead.
+func (*Reason) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Reason) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Reason) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Reason) GetStep() uint32 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *Reason) GetSteps() uint32 {
+	if x != nil {
+		return x.Steps
+	}
+	return 0
+}
+
+func (x *Reason) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Reason) GetPaths() uint32 {
+	if x != nil {
+		return x.Paths
+	}
+	return 0
+}
+
+func (x *Reason) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Reason) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *Reason) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *Reason) GetLost() uint32 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+func (x *Reason) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *Reason) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
+func (x *Reason) GetWithheld() bool {
+	if x != nil {
+		return x.Withheld
+	}
+	return false
+}
+
 // FileUses says how the mirrors and templates of a host use some paths.
 type FileUses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2461,7 +2629,7 @@ type FileUses struct {
 
 func (x *FileUses) Reset() {
 	*x = FileUses{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2641,7 @@ func (x *FileUses) String() string {
 func (*FileUses) ProtoMessage() {}
 
 func (x *FileUses) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2654,7 @@ func (x *FileUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUses.ProtoReflect.Descriptor instead.
 func (*FileUses) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FileUses) GetList() []*FileUse {
@@ -2519,7 +2687,7 @@ type FileUse struct {
 
 func (x *FileUse) Reset() {
 	*x = FileUse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2699,7 @@ func (x *FileUse) String() string {
 func (*FileUse) ProtoMessage() {}
 
 func (x *FileUse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2712,7 @@ func (x *FileUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUse.ProtoReflect.Descriptor instead.
 func (*FileUse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FileUse) GetPaths() []uint32 {
@@ -2616,7 +2784,7 @@ type MirrorActivity struct {
 
 func (x *MirrorActivity) Reset() {
 	*x = MirrorActivity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2796,7 @@ func (x *MirrorActivity) String() string {
 func (*MirrorActivity) ProtoMessage() {}
 
 func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2641,7 +2809,7 @@ func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorActivity.ProtoReflect.Descriptor instead.
 func (*MirrorActivity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MirrorActivity) GetDoing() MirrorActivity_Doing {
@@ -2704,7 +2872,7 @@ type RolloutRequest struct {
 
 func (x *RolloutRequest) Reset() {
 	*x = RolloutRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +2884,7 @@ func (x *RolloutRequest) String() string {
 func (*RolloutRequest) ProtoMessage() {}
 
 func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +2897,7 @@ func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
 func (*RolloutRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RolloutRequest) GetPath() string {
@@ -2775,7 +2943,7 @@ type RolloutResponse struct {
 
 func (x *RolloutResponse) Reset() {
 	*x = RolloutResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2955,7 @@ func (x *RolloutResponse) String() string {
 func (*RolloutResponse) ProtoMessage() {}
 
 func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2968,7 @@ func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
 func (*RolloutResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RolloutResponse) GetPaths() int64 {
@@ -2844,7 +3012,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +3024,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +3037,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RestoreRequest) GetPath() string {
@@ -2907,7 +3075,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +3087,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3100,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ClockRequest) GetPaths() []string {
@@ -2979,7 +3147,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3159,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3172,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ClockResponse) GetHlc() string {
@@ -3063,7 +3231,7 @@ type PathMode struct {
 
 func (x *PathMode) Reset() {
 	*x = PathMode{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3243,7 @@ func (x *PathMode) String() string {
 func (*PathMode) ProtoMessage() {}
 
 func (x *PathMode) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3256,7 @@ func (x *PathMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathMode.ProtoReflect.Descriptor instead.
 func (*PathMode) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PathMode) GetState() PathMode_State {
@@ -3127,7 +3295,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3139,7 +3307,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3152,7 +3320,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RelayRequest) GetWrite() []byte {
@@ -3192,7 +3360,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3372,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3385,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Condition) GetIfVersion() string {
@@ -3259,7 +3427,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3271,7 +3439,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3284,7 +3452,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetRequest) GetPath() string {
@@ -3310,7 +3478,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3322,7 +3490,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3335,7 +3503,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -3394,7 +3562,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3574,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3587,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3569,7 +3737,7 @@ type Gaps struct {
 
 func (x *Gaps) Reset() {
 	*x = Gaps{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3581,7 +3749,7 @@ func (x *Gaps) String() string {
 func (*Gaps) ProtoMessage() {}
 
 func (x *Gaps) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3594,7 +3762,7 @@ func (x *Gaps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gaps.ProtoReflect.Descriptor instead.
 func (*Gaps) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Gaps) GetDenied() bool {
@@ -3673,7 +3841,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3685,7 +3853,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3698,7 +3866,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -3733,7 +3901,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3913,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3926,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CountRequest) GetPrefix() string {
@@ -3784,7 +3952,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +3964,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +3977,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CountResponse) GetCount() int64 {
@@ -3835,7 +4003,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3847,7 +4015,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3860,7 +4028,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchRequest) GetPrefixes() []string {
@@ -3901,7 +4069,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3913,7 +4081,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3926,7 +4094,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -3952,7 +4120,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4132,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4145,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Event) GetType() EventType {
@@ -4023,7 +4191,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4203,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4216,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
 }
 
 type StatusResponse struct {
@@ -4101,7 +4269,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4281,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4294,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4349,7 +4517,7 @@ type OwnHistory struct {
 
 func (x *OwnHistory) Reset() {
 	*x = OwnHistory{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4529,7 @@ func (x *OwnHistory) String() string {
 func (*OwnHistory) ProtoMessage() {}
 
 func (x *OwnHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4542,7 @@ func (x *OwnHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnHistory.ProtoReflect.Descriptor instead.
 func (*OwnHistory) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OwnHistory) GetBytes() int64 {
@@ -4415,7 +4583,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4427,7 +4595,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4440,7 +4608,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CompactRequest) GetDryRun() bool {
@@ -4462,7 +4630,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4642,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4655,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CompactResponse) GetOwnHistory() *OwnHistory {
@@ -4514,7 +4682,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4526,7 +4694,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4539,7 +4707,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProgressRequest) GetPeerId() string {
@@ -4564,7 +4732,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4744,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4757,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ProgressResponse) GetDoing() string {
@@ -4638,7 +4806,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4650,7 +4818,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +4831,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Index) GetName() string {
@@ -4712,14 +4880,20 @@ type Alarm struct {
 	// Which one of several, such as the name of a mirror; may be empty.
 	Subject string `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
 	// Only in a HostReport: subject and message are for those that may read this prefix, and empty for others.
-	Prefix        string `protobuf:"bytes,6,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix string `protobuf:"bytes,6,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Which of several causes it has, such as "removals" for mirror-held. Stable; may be empty. Every caller gets it.
+	Cause string `protobuf:"bytes,7,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The fields of the failure or the wait that message names; may be absent. Only for those that get the message.
+	Reason *Reason `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	// After this, a new host may not get the last good files of a stopped change; may be absent. Only for those that get the message.
+	Deadline      *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4731,7 +4905,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4744,7 +4918,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Alarm) GetCode() string {
@@ -4789,6 +4963,27 @@ func (x *Alarm) GetPrefix() string {
 	return ""
 }
 
+func (x *Alarm) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Alarm) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+func (x *Alarm) GetDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
 type Peer struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	PeerId    string                 `protobuf:"bytes,1,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
@@ -4820,7 +5015,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4832,7 +5027,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4845,7 +5040,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -4992,14 +5187,21 @@ type Mirror struct {
 	// The prefix of its restart lock; empty: it has none.
 	RestartLock string `protobuf:"bytes,120,opt,name=restart_lock,json=restartLock,proto3" json:"restart_lock,omitempty"`
 	// Which host keeps it from a restart lock, since when, and what ends that. Empty: it waits for none.
-	LockWait      string `protobuf:"bytes,121,opt,name=lock_wait,json=lockWait,proto3" json:"lock_wait,omitempty"`
+	LockWait string `protobuf:"bytes,121,opt,name=lock_wait,json=lockWait,proto3" json:"lock_wait,omitempty"`
+	// The fields of the main problem in last_error; may be absent. In a ReportMirrorRequest: revision 10, as the next three.
+	Reason *Reason `protobuf:"bytes,130,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The fields of waits and of lock_wait. Each is present if its text is not empty.
+	WaitReason *Reason `protobuf:"bytes,131,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
+	LockReason *Reason `protobuf:"bytes,132,opt,name=lock_reason,json=lockReason,proto3" json:"lock_reason,omitempty"`
+	// Its probe runs at present.
+	Probing       bool `protobuf:"varint,133,opt,name=probing,proto3" json:"probing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5011,7 +5213,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5024,7 +5226,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -5188,6 +5390,34 @@ func (x *Mirror) GetLockWait() string {
 	return ""
 }
 
+func (x *Mirror) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+func (x *Mirror) GetWaitReason() *Reason {
+	if x != nil {
+		return x.WaitReason
+	}
+	return nil
+}
+
+func (x *Mirror) GetLockReason() *Reason {
+	if x != nil {
+		return x.LockReason
+	}
+	return nil
+}
+
+func (x *Mirror) GetProbing() bool {
+	if x != nil {
+		return x.Probing
+	}
+	return false
+}
+
 // Verdict is what check, command, triggers and probe of a mirror have made of one change.
 type Verdict struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -5212,7 +5442,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5454,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5467,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Verdict) GetResult() Verdict_Result {
@@ -5313,7 +5543,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5325,7 +5555,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5338,7 +5568,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Trigger) GetPath() string {
@@ -5398,7 +5628,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5410,7 +5640,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5423,7 +5653,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 type PeersResponse struct {
@@ -5436,7 +5666,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5448,7 +5678,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5461,7 +5691,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -5486,7 +5716,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5498,7 +5728,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5511,7 +5741,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 type PausePeersResponse struct {
@@ -5522,7 +5752,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5534,7 +5764,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5547,7 +5777,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 type ResumePeersRequest struct {
@@ -5558,7 +5788,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5800,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5813,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 type ResumePeersResponse struct {
@@ -5594,7 +5824,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5606,7 +5836,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5619,7 +5849,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 type ResetMirrorRequest struct {
@@ -5634,7 +5864,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +5876,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +5889,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -5691,7 +5921,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5703,7 +5933,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5716,7 +5946,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -5765,7 +5995,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5777,7 +6007,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5790,7 +6020,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -5837,7 +6067,7 @@ type MirrorHold struct {
 
 func (x *MirrorHold) Reset() {
 	*x = MirrorHold{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5849,7 +6079,7 @@ func (x *MirrorHold) String() string {
 func (*MirrorHold) ProtoMessage() {}
 
 func (x *MirrorHold) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5862,7 +6092,7 @@ func (x *MirrorHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHold.ProtoReflect.Descriptor instead.
 func (*MirrorHold) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MirrorHold) GetKind() MirrorHold_Kind {
@@ -5917,7 +6147,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6159,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6172,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -6009,7 +6239,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6021,7 +6251,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6034,7 +6264,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 type IDResponse struct {
@@ -6054,7 +6284,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6296,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6309,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *IDResponse) GetName() string {
@@ -6129,7 +6359,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6141,7 +6371,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6154,7 +6384,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -6191,7 +6421,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6203,7 +6433,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6216,7 +6446,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -6269,7 +6499,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6281,7 +6511,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6294,7 +6524,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 type ReloadResponse struct {
@@ -6313,7 +6543,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6555,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6568,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -6377,7 +6607,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6389,7 +6619,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6402,7 +6632,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 type ScrubResponse struct {
@@ -6413,7 +6643,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6425,7 +6655,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6438,7 +6668,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 type ResetClockRequest struct {
@@ -6449,7 +6679,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6461,7 +6691,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6474,7 +6704,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 type ResetClockResponse struct {
@@ -6489,7 +6719,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6501,7 +6731,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6514,7 +6744,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -6539,7 +6769,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6551,7 +6781,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6564,7 +6794,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 type BackupResponse struct {
@@ -6596,7 +6826,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6838,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6851,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -6723,7 +6953,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +6965,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +6978,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -6799,7 +7029,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6811,7 +7041,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6824,7 +7054,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -6912,7 +7142,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6924,7 +7154,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6937,7 +7167,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -6975,7 +7205,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7217,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7230,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -7044,7 +7274,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7056,7 +7286,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7069,7 +7299,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -7118,7 +7348,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7130,7 +7360,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7143,7 +7373,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -7191,7 +7421,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7203,7 +7433,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7216,7 +7446,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -7237,7 +7467,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7249,7 +7479,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7262,7 +7492,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -7287,7 +7517,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7299,7 +7529,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7312,7 +7542,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 type LogResponse struct {
@@ -7326,7 +7556,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7568,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7581,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -7391,7 +7621,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7403,7 +7633,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7416,7 +7646,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -7502,7 +7732,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7514,7 +7744,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7527,7 +7757,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -7595,7 +7825,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7607,7 +7837,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7620,7 +7850,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -7711,7 +7941,7 @@ type VoidedVersion struct {
 
 func (x *VoidedVersion) Reset() {
 	*x = VoidedVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7723,7 +7953,7 @@ func (x *VoidedVersion) String() string {
 func (*VoidedVersion) ProtoMessage() {}
 
 func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7736,7 +7966,7 @@ func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
 func (*VoidedVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *VoidedVersion) GetVersion() string {
@@ -7790,7 +8020,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +8032,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +8045,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -7865,7 +8095,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7877,7 +8107,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7890,7 +8120,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -7919,7 +8149,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7931,7 +8161,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7944,7 +8174,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -7977,7 +8207,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7989,7 +8219,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8002,7 +8232,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -8046,7 +8276,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8058,7 +8288,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8071,7 +8301,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -8120,7 +8350,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8132,7 +8362,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8145,7 +8375,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PathChange) GetPath() string {
@@ -8221,7 +8451,7 @@ type Registration struct {
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8233,7 +8463,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8246,7 +8476,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Registration) GetName() string {
@@ -8299,7 +8529,7 @@ type RegistrationEntry struct {
 
 func (x *RegistrationEntry) Reset() {
 	*x = RegistrationEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8311,7 +8541,7 @@ func (x *RegistrationEntry) String() string {
 func (*RegistrationEntry) ProtoMessage() {}
 
 func (x *RegistrationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8324,7 +8554,7 @@ func (x *RegistrationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationEntry.ProtoReflect.Descriptor instead.
 func (*RegistrationEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RegistrationEntry) GetName() string {
@@ -8374,7 +8604,7 @@ type DeclareRequest struct {
 
 func (x *DeclareRequest) Reset() {
 	*x = DeclareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8386,7 +8616,7 @@ func (x *DeclareRequest) String() string {
 func (*DeclareRequest) ProtoMessage() {}
 
 func (x *DeclareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8399,7 +8629,7 @@ func (x *DeclareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareRequest.ProtoReflect.Descriptor instead.
 func (*DeclareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DeclareRequest) GetEntries() []*RegistrationEntry {
@@ -8425,7 +8655,7 @@ type RegistrationsResponse struct {
 
 func (x *RegistrationsResponse) Reset() {
 	*x = RegistrationsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +8667,7 @@ func (x *RegistrationsResponse) String() string {
 func (*RegistrationsResponse) ProtoMessage() {}
 
 func (x *RegistrationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8450,7 +8680,7 @@ func (x *RegistrationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationsResponse.ProtoReflect.Descriptor instead.
 func (*RegistrationsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RegistrationsResponse) GetRegistrations() []*Registration {
@@ -8471,7 +8701,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8483,7 +8713,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8496,7 +8726,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *BeatRequest) GetName() string {
@@ -8522,7 +8752,7 @@ type BeatResponse struct {
 
 func (x *BeatResponse) Reset() {
 	*x = BeatResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8534,7 +8764,7 @@ func (x *BeatResponse) String() string {
 func (*BeatResponse) ProtoMessage() {}
 
 func (x *BeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8547,7 +8777,7 @@ func (x *BeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatResponse.ProtoReflect.Descriptor instead.
 func (*BeatResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *BeatResponse) GetRenewed() bool {
@@ -8568,7 +8798,7 @@ type AwaitResumeRequest struct {
 
 func (x *AwaitResumeRequest) Reset() {
 	*x = AwaitResumeRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8580,7 +8810,7 @@ func (x *AwaitResumeRequest) String() string {
 func (*AwaitResumeRequest) ProtoMessage() {}
 
 func (x *AwaitResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8593,7 +8823,7 @@ func (x *AwaitResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResumeRequest.ProtoReflect.Descriptor instead.
 func (*AwaitResumeRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *AwaitResumeRequest) GetName() string {
@@ -8620,7 +8850,7 @@ type AwaitResumeResponse struct {
 
 func (x *AwaitResumeResponse) Reset() {
 	*x = AwaitResumeResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8632,7 +8862,7 @@ func (x *AwaitResumeResponse) String() string {
 func (*AwaitResumeResponse) ProtoMessage() {}
 
 func (x *AwaitResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8645,7 +8875,7 @@ func (x *AwaitResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResumeResponse.ProtoReflect.Descriptor instead.
 func (*AwaitResumeResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *AwaitResumeResponse) GetResumed() bool {
@@ -8667,7 +8897,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8679,7 +8909,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8692,7 +8922,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PauseRequest) GetNames() []string {
@@ -8719,7 +8949,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8731,7 +8961,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8744,7 +8974,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ResumeRequest) GetNames() []string {
@@ -8766,7 +8996,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +9008,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +9021,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -8817,7 +9047,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8829,7 +9059,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8842,7 +9072,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -8864,7 +9094,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +9106,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +9119,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -8920,7 +9150,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8932,7 +9162,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8945,7 +9175,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -8980,7 +9210,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8992,7 +9222,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9005,7 +9235,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -9045,7 +9275,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9057,7 +9287,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9070,7 +9300,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -9150,7 +9380,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9162,7 +9392,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9175,7 +9405,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -9233,7 +9463,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9245,7 +9475,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9258,7 +9488,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -9313,7 +9543,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9325,7 +9555,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9338,7 +9568,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -9373,7 +9603,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9385,7 +9615,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9398,7 +9628,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -9427,7 +9657,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9439,7 +9669,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9452,7 +9682,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -9481,7 +9711,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9493,7 +9723,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9506,7 +9736,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -9532,7 +9762,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9544,7 +9774,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9557,7 +9787,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -9597,7 +9827,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9609,7 +9839,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9622,7 +9852,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Host) GetName() string {
@@ -9780,7 +10010,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9792,7 +10022,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9805,7 +10035,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -10023,14 +10253,16 @@ type LockWait struct {
 	// Of the mirror. Both fields are empty if the receiver may not read it.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// As Mirror.lock_wait.
-	Why           string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	Why string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	// The fields of why.
+	Reason        *Reason `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10042,7 +10274,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10055,7 +10287,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *LockWait) GetPrefix() string {
@@ -10070,6 +10302,13 @@ func (x *LockWait) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *LockWait) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
 }
 
 // How far a service had come when it stopped.
@@ -10089,7 +10328,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10101,7 +10340,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10114,7 +10353,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -10194,7 +10433,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10206,7 +10445,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10219,7 +10458,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -10381,7 +10620,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10393,7 +10632,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10406,7 +10645,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -10461,7 +10700,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10712,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10725,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -10530,14 +10769,16 @@ type WaveVerdict struct {
 	// The change may have taken the host of the obstacle down, and another one is to take its place.
 	Lost bool `protobuf:"varint,7,opt,name=lost,proto3" json:"lost,omitempty"`
 	// That host may be running the change.
-	Exposed       bool `protobuf:"varint,8,opt,name=exposed,proto3" json:"exposed,omitempty"`
+	Exposed bool `protobuf:"varint,8,opt,name=exposed,proto3" json:"exposed,omitempty"`
+	// The fields of why.
+	Reason        *Reason `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10549,7 +10790,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10562,7 +10803,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -10614,6 +10855,13 @@ func (x *WaveVerdict) GetExposed() bool {
 	return false
 }
 
+func (x *WaveVerdict) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
 // WavePass proves that a host has run a change for the hold.
 type WavePass struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10627,7 +10875,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10639,7 +10887,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10652,7 +10900,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -10683,7 +10931,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10695,7 +10943,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10708,7 +10956,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -10743,7 +10991,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10755,7 +11003,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10768,7 +11016,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -10797,7 +11045,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10809,7 +11057,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10822,7 +11070,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -10866,7 +11114,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10878,7 +11126,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10891,7 +11139,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -10974,7 +11222,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10986,7 +11234,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10999,7 +11247,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -11017,7 +11265,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11029,7 +11277,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11042,7 +11290,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 type OrdersRequest struct {
@@ -11053,7 +11301,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11065,7 +11313,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11078,7 +11326,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 // OrdersResponse is one order.
@@ -11098,7 +11346,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11110,7 +11358,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11123,7 +11371,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -11172,7 +11420,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11184,7 +11432,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11197,7 +11445,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -11230,7 +11478,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11242,7 +11490,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11255,7 +11503,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -11299,7 +11547,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11311,7 +11559,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11324,7 +11572,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -11368,7 +11616,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11380,7 +11628,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11393,7 +11641,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -11425,7 +11673,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11437,7 +11685,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11450,7 +11698,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -11487,7 +11735,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11499,7 +11747,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11512,7 +11760,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -11549,7 +11797,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11561,7 +11809,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11574,7 +11822,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -11604,7 +11852,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11616,7 +11864,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11629,7 +11877,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -11676,14 +11924,16 @@ type WaveAnswer struct {
 	// To a question with a change or with own: the definition of the mirror that answers; 0: it does not say.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
 	// To a question with own: the host has such a mirror.
-	Own           bool `protobuf:"varint,147,opt,name=own,proto3" json:"own,omitempty"`
+	Own bool `protobuf:"varint,147,opt,name=own,proto3" json:"own,omitempty"`
+	// To a question with why: the fields of fault.
+	Reason        *Reason `protobuf:"bytes,160,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11695,7 +11945,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11708,7 +11958,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -11837,6 +12087,13 @@ func (x *WaveAnswer) GetOwn() bool {
 	return false
 }
 
+func (x *WaveAnswer) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
 // WaveObstacle is wave.Blocker.
 type WaveObstacle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11854,7 +12111,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11866,7 +12123,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11879,7 +12136,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -11990,7 +12247,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12002,7 +12259,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12015,7 +12272,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -12197,7 +12454,7 @@ type TrialStops struct {
 
 func (x *TrialStops) Reset() {
 	*x = TrialStops{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12209,7 +12466,7 @@ func (x *TrialStops) String() string {
 func (*TrialStops) ProtoMessage() {}
 
 func (x *TrialStops) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12222,7 +12479,7 @@ func (x *TrialStops) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrialStops.ProtoReflect.Descriptor instead.
 func (*TrialStops) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *TrialStops) GetServices() []*TrialStops_Service {
@@ -12244,7 +12501,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12256,7 +12513,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12269,7 +12526,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -12332,7 +12589,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12344,7 +12601,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12357,7 +12614,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -12504,7 +12761,7 @@ type WavePace struct {
 
 func (x *WavePace) Reset() {
 	*x = WavePace{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12516,7 +12773,7 @@ func (x *WavePace) String() string {
 func (*WavePace) ProtoMessage() {}
 
 func (x *WavePace) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12529,7 +12786,7 @@ func (x *WavePace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
 func (*WavePace) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *WavePace) GetWaves() []string {
@@ -12558,7 +12815,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12827,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12840,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -12618,7 +12875,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12630,7 +12887,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12643,7 +12900,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -12695,7 +12952,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12707,7 +12964,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12720,7 +12977,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -12785,7 +13042,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +13054,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +13067,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -12835,14 +13092,16 @@ type LockAnswer struct {
 	// With granted: a name that stays the same, also across restarts, until the user is done or its host loses the lock.
 	Grant string `protobuf:"bytes,3,opt,name=grant,proto3" json:"grant,omitempty"`
 	// Without granted: another host has the lock, or blocks it. Otherwise the agent may still be asking for it.
-	Blocked       bool `protobuf:"varint,4,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	Blocked bool `protobuf:"varint,4,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	// The fields of why.
+	Reason        *Reason `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12854,7 +13113,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12867,7 +13126,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -12898,6 +13157,13 @@ func (x *LockAnswer) GetBlocked() bool {
 	return false
 }
 
+func (x *LockAnswer) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
 // What a mirror in mode both tells its agent. With neither list, it asks for the conflicts that the store has noticed.
 type ConflictQuestion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -12914,7 +13180,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12926,7 +13192,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12939,7 +13205,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -12987,7 +13253,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12999,7 +13265,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13012,7 +13278,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -13045,7 +13311,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13057,7 +13323,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13070,7 +13336,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Conflict) GetPath() string {
@@ -13146,7 +13412,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13158,7 +13424,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13171,7 +13437,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -13227,7 +13493,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13239,7 +13505,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13252,7 +13518,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -13302,14 +13568,16 @@ type MirrorTurn struct {
 	// The values that have had their turn, even if others wait. See mirror.Mirror.Release.
 	Released []*WaitingValue `protobuf:"bytes,41,rep,name=released,proto3" json:"released,omitempty"`
 	// Only a restart lock is missing: the mirror is to take it.
-	NeedsLock     bool `protobuf:"varint,120,opt,name=needs_lock,json=needsLock,proto3" json:"needs_lock,omitempty"`
+	NeedsLock bool `protobuf:"varint,120,opt,name=needs_lock,json=needsLock,proto3" json:"needs_lock,omitempty"`
+	// The fields of why.
+	Reason        *Reason `protobuf:"bytes,121,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13321,7 +13589,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13334,7 +13602,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -13379,6 +13647,13 @@ func (x *MirrorTurn) GetNeedsLock() bool {
 	return false
 }
 
+func (x *MirrorTurn) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
 type ReportMirrorResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Questions []*MirrorQuestion      `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
@@ -13413,7 +13688,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13425,7 +13700,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13438,7 +13713,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -13560,7 +13835,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13572,7 +13847,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13585,7 +13860,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -13651,7 +13926,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13663,7 +13938,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13676,7 +13951,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -13716,7 +13991,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13728,7 +14003,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13741,7 +14016,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -13785,7 +14060,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13797,7 +14072,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13810,7 +14085,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -13857,7 +14132,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13869,7 +14144,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13882,7 +14157,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -13970,7 +14245,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13982,7 +14257,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13995,7 +14270,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -14058,14 +14333,16 @@ type MirrorAnswer struct {
 	// The version in the file of a template that lacks the latest text, as in FileUse.live. Empty: not known.
 	InOldText string `protobuf:"bytes,16,opt,name=in_old_text,json=inOldText,proto3" json:"in_old_text,omitempty"`
 	// The value is not live, and is tried without the stopped change.
-	Aside         bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
+	Aside bool `protobuf:"varint,40,opt,name=aside,proto3" json:"aside,omitempty"`
+	// Revision 10: the fields of fault.
+	Reason        *Reason `protobuf:"bytes,41,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14077,7 +14354,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14090,7 +14367,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -14212,6 +14489,13 @@ func (x *MirrorAnswer) GetAside() bool {
 	return false
 }
 
+func (x *MirrorAnswer) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
 type WaitingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -14220,7 +14504,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14232,7 +14516,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14245,7 +14529,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
 }
 
 type WaitingResponse struct {
@@ -14258,7 +14542,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14270,7 +14554,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14283,7 +14567,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -14308,7 +14592,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14320,7 +14604,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14333,7 +14617,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -14374,7 +14658,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14386,7 +14670,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14433,7 +14717,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14445,7 +14729,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14536,7 +14820,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14548,7 +14832,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14681,7 +14965,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14693,7 +14977,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14706,7 +14990,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -14741,7 +15025,7 @@ type TrialStops_Service struct {
 
 func (x *TrialStops_Service) Reset() {
 	*x = TrialStops_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14753,7 +15037,7 @@ func (x *TrialStops_Service) String() string {
 func (*TrialStops_Service) ProtoMessage() {}
 
 func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14766,7 +15050,7 @@ func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrialStops_Service.ProtoReflect.Descriptor instead.
 func (*TrialStops_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146, 0}
 }
 
 func (x *TrialStops_Service) GetName() string {
@@ -14797,7 +15081,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14809,7 +15093,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14822,7 +15106,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -15023,7 +15307,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bin_doubt\x18\x05 \x03(\tR\ainDoubt\x12)\n" +
 	"\x10unconfirmed_path\x18\x06 \x01(\tR\x0funconfirmedPath\x12%\n" +
 	"\x0esilent_readers\x18\a \x03(\tR\rsilentReaders\x12\x1c\n" +
-	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xc0\x03\n" +
+	"\tunreached\x18\x14 \x03(\tR\tunreached\"\xa5\x04\n" +
 	"\fHostProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\apeer_id\x18\x02 \x01(\tR\x06peerId\x12)\n" +
@@ -15041,8 +15325,26 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\awaiting\x18\v \x01(\tR\awaiting\x128\n" +
 	"\bactivity\x18\x14 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\x12*\n" +
 	"\x04uses\x18\x1e \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\x12\x17\n" +
-	"\x04live\x18\x1f \x01(\tH\x00R\x04live\x88\x01\x01B\a\n" +
-	"\x05_live\"5\n" +
+	"\x04live\x18\x1f \x01(\tH\x00R\x04live\x88\x01\x01\x12,\n" +
+	"\x06reason\x18  \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\x125\n" +
+	"\vwait_reason\x18! \x01(\v2\x14.syncagent.v1.ReasonR\n" +
+	"waitReasonB\a\n" +
+	"\x05_live\"\xa2\x02\n" +
+	"\x06Reason\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04step\x18\x03 \x01(\rR\x04step\x12\x14\n" +
+	"\x05steps\x18\x04 \x01(\rR\x05steps\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x12\x14\n" +
+	"\x05paths\x18\x06 \x01(\rR\x05paths\x12\x14\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\x12\x12\n" +
+	"\x04held\x18\b \x01(\bR\x04held\x12\x16\n" +
+	"\x06mirror\x18\t \x01(\tR\x06mirror\x12\x12\n" +
+	"\x04lost\x18\n" +
+	" \x01(\rR\x04lost\x12\x12\n" +
+	"\x04lock\x18\v \x01(\tR\x04lock\x12\x16\n" +
+	"\x06remedy\x18\f \x01(\tR\x06remedy\x12\x1a\n" +
+	"\bwithheld\x18\r \x01(\bR\bwithheld\"5\n" +
 	"\bFileUses\x12)\n" +
 	"\x04list\x18\x01 \x03(\v2\x15.syncagent.v1.FileUseR\x04list\"\xbf\x01\n" +
 	"\aFileUse\x12\x14\n" +
@@ -15245,14 +15547,17 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x01(\x03R\aentries\x12\x16\n" +
 	"\x06values\x18\x03 \x01(\x03R\x06values\x12\x19\n" +
 	"\bleft_out\x18\x04 \x01(\x03R\aleftOut\x12\x14\n" +
-	"\x05ready\x18\x05 \x01(\bR\x05ready\"\xad\x01\n" +
+	"\x05ready\x18\x05 \x01(\bR\x05ready\"\xa9\x02\n" +
 	"\x05Alarm\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
 	"\x04hint\x18\x04 \x01(\tR\x04hint\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x16\n" +
-	"\x06prefix\x18\x06 \x01(\tR\x06prefix\"\xe3\x03\n" +
+	"\x06prefix\x18\x06 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\x12,\n" +
+	"\x06reason\x18\b \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\x126\n" +
+	"\bdeadline\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"\xe3\x03\n" +
 	"\x04Peer\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x14\n" +
 	"\x05alias\x18\x02 \x01(\tR\x05alias\x12\x1c\n" +
@@ -15273,7 +15578,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arelayed\x18\x14 \x01(\bR\arelayedB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\xfd\x04\n" +
+	"\x0e_clock_skew_ms\"\xb7\x06\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -15301,7 +15606,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\vprobe_fails\x18( \x01(\bR\n" +
 	"probeFails\x12!\n" +
 	"\frestart_lock\x18x \x01(\tR\vrestartLock\x12\x1b\n" +
-	"\tlock_wait\x18y \x01(\tR\blockWait\"\xd4\x02\n" +
+	"\tlock_wait\x18y \x01(\tR\blockWait\x12-\n" +
+	"\x06reason\x18\x82\x01 \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\x126\n" +
+	"\vwait_reason\x18\x83\x01 \x01(\v2\x14.syncagent.v1.ReasonR\n" +
+	"waitReason\x126\n" +
+	"\vlock_reason\x18\x84\x01 \x01(\v2\x14.syncagent.v1.ReasonR\n" +
+	"lockReason\x12\x19\n" +
+	"\aprobing\x18\x85\x01 \x01(\bR\aprobing\"\xd4\x02\n" +
 	"\aVerdict\x124\n" +
 	"\x06result\x18\x01 \x01(\x0e2\x1c.syncagent.v1.Verdict.ResultR\x06result\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x18\n" +
@@ -15694,10 +16005,11 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"4\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"b\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
-	"\x03why\x18\x02 \x01(\tR\x03why\"\x96\x01\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12,\n" +
+	"\x06reason\x18\x03 \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"\x96\x01\n" +
 	"\rStoppedMirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
@@ -15738,7 +16050,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04roll\x18\x02 \x03(\x06R\x04roll\x12.\n" +
 	"\x06passes\x18\x03 \x03(\v2\x16.syncagent.v1.WavePassR\x06passes\x12\x1d\n" +
 	"\n" +
-	"all_differ\x18\x04 \x01(\bR\tallDiffer\"\xbf\x01\n" +
+	"all_differ\x18\x04 \x01(\bR\tallDiffer\"\xed\x01\n" +
 	"\vWaveVerdict\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\fR\x03who\x12\x10\n" +
@@ -15746,7 +16058,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04step\x18\x05 \x01(\rR\x04step\x126\n" +
 	"\bobstacle\x18\x06 \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x12\x12\n" +
 	"\x04lost\x18\a \x01(\bR\x04lost\x12\x18\n" +
-	"\aexposed\x18\b \x01(\bR\aexposed\"[\n" +
+	"\aexposed\x18\b \x01(\bR\aexposed\x12,\n" +
+	"\x06reason\x18\t \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"[\n" +
 	"\bWavePass\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\fR\x04host\x12;\n" +
 	"\n" +
@@ -15818,7 +16131,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\xf9\x05\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\xa8\x06\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -15841,7 +16154,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"definition\x18\x92\x01 \x01(\x06R\n" +
 	"definition\x12\x11\n" +
-	"\x03own\x18\x93\x01 \x01(\bR\x03own\"m\n" +
+	"\x03own\x18\x93\x01 \x01(\bR\x03own\x12-\n" +
+	"\x06reason\x18\xa0\x01 \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"m\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -15961,13 +16275,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tNEED_DONE\x10\x03\"Y\n" +
 	"\vLockPurpose\x122\n" +
 	"\x06values\x18\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06values\x12\x16\n" +
-	"\x06probes\x18\x02 \x01(\bR\x06probes\"h\n" +
+	"\x06probes\x18\x02 \x01(\bR\x06probes\"\x96\x01\n" +
 	"\n" +
 	"LockAnswer\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x14\n" +
 	"\x05grant\x18\x03 \x01(\tR\x05grant\x12\x18\n" +
-	"\ablocked\x18\x04 \x01(\bR\ablocked\"\xba\x01\n" +
+	"\ablocked\x18\x04 \x01(\bR\ablocked\x12,\n" +
+	"\x06reason\x18\x05 \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"\xba\x01\n" +
 	"\x10ConflictQuestion\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
 	"\ainclude\x18\x02 \x03(\tR\ainclude\x12\x18\n" +
@@ -15998,7 +16313,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x03had\x18\x03 \x01(\tR\x03had\x12\x18\n" +
 	"\acommand\x18\x04 \x01(\bR\acommand\x12\x18\n" +
 	"\acontent\x18\n" +
-	" \x01(\fR\acontent\"\xb7\x01\n" +
+	" \x01(\fR\acontent\"\xe5\x01\n" +
 	"\n" +
 	"MirrorTurn\x12\x12\n" +
 	"\x04take\x18\x01 \x01(\bR\x04take\x12\x12\n" +
@@ -16007,7 +16322,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aculprit\x18( \x01(\tR\aculprit\x126\n" +
 	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\x12\x1d\n" +
 	"\n" +
-	"needs_lock\x18x \x01(\bR\tneedsLock\"\x97\x05\n" +
+	"needs_lock\x18x \x01(\bR\tneedsLock\x12,\n" +
+	"\x06reason\x18y \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"\x97\x05\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -16065,7 +16381,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aawaited\x18\x03 \x01(\bR\aawaited\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x88\x04\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\xb6\x04\n" +
 	"\fMirrorAnswer\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x19\n" +
@@ -16085,7 +16401,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tunmanaged\x18\x0e \x01(\bR\tunmanaged\x12\x1b\n" +
 	"\tsame_text\x18\x0f \x01(\bR\bsameText\x12\x1e\n" +
 	"\vin_old_text\x18\x10 \x01(\tR\tinOldText\x12\x14\n" +
-	"\x05aside\x18( \x01(\bR\x05aside\"\x10\n" +
+	"\x05aside\x18( \x01(\bR\x05aside\x12,\n" +
+	"\x06reason\x18) \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"\x10\n" +
 	"\x0eWaitingRequest\"B\n" +
 	"\x0fWaitingResponse\x12/\n" +
 	"\x05hosts\x18\x01 \x03(\v2\x19.syncagent.v1.WaitingHostR\x05hosts\"\x80\x01\n" +
@@ -16218,7 +16535,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 179)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 180)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -16252,455 +16569,469 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WaitRequest)(nil),                // 29: syncagent.v1.WaitRequest
 	(*WaitResponse)(nil),               // 30: syncagent.v1.WaitResponse
 	(*HostProgress)(nil),               // 31: syncagent.v1.HostProgress
-	(*FileUses)(nil),                   // 32: syncagent.v1.FileUses
-	(*FileUse)(nil),                    // 33: syncagent.v1.FileUse
-	(*MirrorActivity)(nil),             // 34: syncagent.v1.MirrorActivity
-	(*RolloutRequest)(nil),             // 35: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 36: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 37: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 38: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 39: syncagent.v1.ClockResponse
-	(*PathMode)(nil),                   // 40: syncagent.v1.PathMode
-	(*RelayRequest)(nil),               // 41: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 42: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 43: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 44: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 45: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 46: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 47: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 48: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 49: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 50: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 51: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 52: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 53: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 54: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 55: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 56: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 57: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 58: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 59: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 60: syncagent.v1.Index
-	(*Alarm)(nil),                      // 61: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 62: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 63: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 64: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 65: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 66: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 67: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 68: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 69: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 70: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 71: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 72: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 73: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 74: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 75: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 76: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 77: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 78: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 79: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 80: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 81: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 82: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 83: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 84: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 85: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 86: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 87: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 88: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 89: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 90: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 91: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 92: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 93: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 94: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 95: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 96: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 97: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 98: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 99: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 100: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 101: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 102: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 103: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 104: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 105: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 106: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 107: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 108: syncagent.v1.PathChange
-	(*Registration)(nil),               // 109: syncagent.v1.Registration
-	(*RegistrationEntry)(nil),          // 110: syncagent.v1.RegistrationEntry
-	(*DeclareRequest)(nil),             // 111: syncagent.v1.DeclareRequest
-	(*RegistrationsResponse)(nil),      // 112: syncagent.v1.RegistrationsResponse
-	(*BeatRequest)(nil),                // 113: syncagent.v1.BeatRequest
-	(*BeatResponse)(nil),               // 114: syncagent.v1.BeatResponse
-	(*AwaitResumeRequest)(nil),         // 115: syncagent.v1.AwaitResumeRequest
-	(*AwaitResumeResponse)(nil),        // 116: syncagent.v1.AwaitResumeResponse
-	(*PauseRequest)(nil),               // 117: syncagent.v1.PauseRequest
-	(*ResumeRequest)(nil),              // 118: syncagent.v1.ResumeRequest
-	(*WrittenRequest)(nil),             // 119: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 120: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 121: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 122: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 123: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 124: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 125: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 126: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 127: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 128: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 129: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 130: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 131: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 132: syncagent.v1.Host
-	(*HostReport)(nil),                 // 133: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 134: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 135: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 136: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 137: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 138: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 139: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 140: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 141: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 142: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 143: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 144: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 145: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 146: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 147: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 148: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 149: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 150: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 151: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 152: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 153: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 154: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 155: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 156: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 157: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 158: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 159: syncagent.v1.ReportMirrorRequest
-	(*TrialStops)(nil),                 // 160: syncagent.v1.TrialStops
-	(*HeldFiles)(nil),                  // 161: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 162: syncagent.v1.MirrorState
-	(*WavePace)(nil),                   // 163: syncagent.v1.WavePace
-	(*MirrorFault)(nil),                // 164: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 165: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 166: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 167: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 168: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 169: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 170: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 171: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 172: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 173: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 174: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 175: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 176: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 177: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 178: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 179: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 180: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 181: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 182: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 183: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 184: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 185: syncagent.v1.WaitingHost
-	nil,                                // 186: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 187: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 188: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 189: syncagent.v1.KnownResponse.Answer
-	nil,                                // 190: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 191: syncagent.v1.ErasureAnswer.Obstacle
-	(*TrialStops_Service)(nil),         // 192: syncagent.v1.TrialStops.Service
-	(*HeldFiles_Service)(nil),          // 193: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 194: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 195: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 196: google.protobuf.MethodOptions
+	(*Reason)(nil),                     // 32: syncagent.v1.Reason
+	(*FileUses)(nil),                   // 33: syncagent.v1.FileUses
+	(*FileUse)(nil),                    // 34: syncagent.v1.FileUse
+	(*MirrorActivity)(nil),             // 35: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 36: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 37: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 38: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 39: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 40: syncagent.v1.ClockResponse
+	(*PathMode)(nil),                   // 41: syncagent.v1.PathMode
+	(*RelayRequest)(nil),               // 42: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 43: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 44: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 45: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 46: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 47: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 48: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 49: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 50: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 51: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 52: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 53: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 54: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 55: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 56: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 57: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 58: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 59: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 60: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 61: syncagent.v1.Index
+	(*Alarm)(nil),                      // 62: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 63: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 64: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 65: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 66: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 67: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 68: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 69: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 70: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 71: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 72: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 73: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 74: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 75: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 76: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 77: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 78: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 79: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 80: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 81: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 82: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 83: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 84: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 85: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 86: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 87: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 88: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 89: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 90: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 91: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 92: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 93: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 94: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 95: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 96: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 97: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 98: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 99: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 100: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 101: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 102: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 103: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 104: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 105: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 106: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 107: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 108: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 109: syncagent.v1.PathChange
+	(*Registration)(nil),               // 110: syncagent.v1.Registration
+	(*RegistrationEntry)(nil),          // 111: syncagent.v1.RegistrationEntry
+	(*DeclareRequest)(nil),             // 112: syncagent.v1.DeclareRequest
+	(*RegistrationsResponse)(nil),      // 113: syncagent.v1.RegistrationsResponse
+	(*BeatRequest)(nil),                // 114: syncagent.v1.BeatRequest
+	(*BeatResponse)(nil),               // 115: syncagent.v1.BeatResponse
+	(*AwaitResumeRequest)(nil),         // 116: syncagent.v1.AwaitResumeRequest
+	(*AwaitResumeResponse)(nil),        // 117: syncagent.v1.AwaitResumeResponse
+	(*PauseRequest)(nil),               // 118: syncagent.v1.PauseRequest
+	(*ResumeRequest)(nil),              // 119: syncagent.v1.ResumeRequest
+	(*WrittenRequest)(nil),             // 120: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 121: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 122: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 123: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 124: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 125: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 126: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 127: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 128: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 129: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 130: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 131: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 132: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 133: syncagent.v1.Host
+	(*HostReport)(nil),                 // 134: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 135: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 136: syncagent.v1.StoppedMirror
+	(*WaveQuestion)(nil),               // 137: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 138: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 139: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 140: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 141: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 142: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 143: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 144: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 145: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 146: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 147: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 148: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 149: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 150: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 151: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 152: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 153: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 154: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 155: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 156: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 157: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 158: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 159: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 160: syncagent.v1.ReportMirrorRequest
+	(*TrialStops)(nil),                 // 161: syncagent.v1.TrialStops
+	(*HeldFiles)(nil),                  // 162: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 163: syncagent.v1.MirrorState
+	(*WavePace)(nil),                   // 164: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 165: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 166: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 167: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 168: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 169: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 170: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 171: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 172: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 173: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 174: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 175: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 176: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 177: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 178: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 179: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 180: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 181: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 182: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 183: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 184: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 185: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 186: syncagent.v1.WaitingHost
+	nil,                                // 187: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 188: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 189: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 190: syncagent.v1.KnownResponse.Answer
+	nil,                                // 191: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 192: syncagent.v1.ErasureAnswer.Obstacle
+	(*TrialStops_Service)(nil),         // 193: syncagent.v1.TrialStops.Service
+	(*HeldFiles_Service)(nil),          // 194: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 195: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 196: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 197: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	194, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	194, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	194, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	195, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	195, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	195, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	195, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	196, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
 	20,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
 	24,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
 	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	122, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	123, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	186, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	187, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	188, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	189, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	195, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	187, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	188, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	189, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	190, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	196, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	34,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
-	32,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
-	33,  // 23: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
-	9,   // 24: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	195, // 25: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	31,  // 26: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	127, // 27: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	40,  // 28: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
-	10,  // 29: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
-	42,  // 30: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	16,  // 31: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	1,   // 32: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	16,  // 33: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	46,  // 34: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	52,  // 35: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	2,   // 36: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	16,  // 37: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	61,  // 38: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	62,  // 39: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	63,  // 40: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	65,  // 41: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	60,  // 42: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	55,  // 43: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	61,  // 44: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	109, // 45: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	194, // 46: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	55,  // 47: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	194, // 48: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	64,  // 49: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	11,  // 50: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	62,  // 51: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	12,  // 52: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	75,  // 53: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	195, // 54: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	91,  // 55: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	94,  // 56: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	92,  // 57: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	93,  // 58: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	99,  // 59: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	94,  // 60: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	194, // 61: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	108, // 62: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	107, // 63: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	103, // 64: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	104, // 65: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	105, // 66: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	106, // 67: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	106, // 68: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	102, // 69: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	107, // 70: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	16,  // 71: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	16,  // 72: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	110, // 73: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
-	109, // 74: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	195, // 75: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	194, // 76: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	121, // 77: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	16,  // 78: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	125, // 79: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 80: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 81: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	17,  // 82: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	41,  // 83: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	127, // 84: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	16,  // 85: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	195, // 86: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	132, // 87: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 88: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	133, // 89: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 90: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	194, // 91: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	61,  // 92: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	185, // 93: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	157, // 94: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	156, // 95: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	135, // 96: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	190, // 97: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	154, // 98: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	134, // 99: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	40,  // 100: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	194, // 101: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	173, // 102: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	155, // 103: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	153, // 104: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	137, // 105: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	173, // 106: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	139, // 107: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	140, // 108: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	158, // 109: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	141, // 110: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	144, // 111: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	16,  // 112: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	153, // 113: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	151, // 114: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	152, // 115: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	191, // 116: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	13,  // 117: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	158, // 118: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	173, // 119: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	141, // 120: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	138, // 121: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	34,  // 122: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	32,  // 123: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	63,  // 124: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	65,  // 125: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	182, // 126: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	180, // 127: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	173, // 128: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	173, // 129: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	165, // 130: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	173, // 131: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	162, // 132: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	161, // 133: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	160, // 134: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	192, // 135: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	193, // 136: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	164, // 137: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	64,  // 138: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	64,  // 139: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	173, // 140: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	173, // 141: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	163, // 142: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	172, // 143: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	169, // 144: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	166, // 145: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 146: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	167, // 147: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	173, // 148: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	171, // 149: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	171, // 150: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	171, // 151: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	173, // 152: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	181, // 153: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	176, // 154: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	174, // 155: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	173, // 156: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	172, // 157: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	170, // 158: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	174, // 159: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	173, // 160: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	168, // 161: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	72,  // 162: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	177, // 163: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	173, // 164: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	75,  // 165: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	73,  // 166: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	122, // 167: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	179, // 168: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	178, // 169: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	64,  // 170: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	64,  // 171: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	185, // 172: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	194, // 173: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 174: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	194, // 175: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	194, // 176: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	196, // 177: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 178: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 179: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	43,  // 180: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	45,  // 181: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	48,  // 182: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 183: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 184: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	50,  // 185: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 186: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 187: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	37,  // 188: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	38,  // 189: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	41,  // 190: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	126, // 191: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	128, // 192: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	35,  // 193: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 194: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	53,  // 195: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	66,  // 196: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	68,  // 197: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	70,  // 198: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	77,  // 199: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	81,  // 200: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	74,  // 201: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	123, // 202: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	83,  // 203: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	85,  // 204: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	87,  // 205: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	72,  // 206: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	159, // 207: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 208: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	56,  // 209: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	58,  // 210: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	130, // 211: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	183, // 212: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	111, // 213: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	113, // 214: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	115, // 215: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	117, // 216: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	118, // 217: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	79,  // 218: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	89,  // 219: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	95,  // 220: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	97,  // 221: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	100, // 222: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	119, // 223: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	142, // 224: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	145, // 225: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	147, // 226: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	149, // 227: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 228: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	44,  // 229: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	47,  // 230: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	49,  // 231: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 232: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 233: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	51,  // 234: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 235: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 236: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 237: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	39,  // 238: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 239: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 240: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	129, // 241: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	36,  // 242: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 243: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	54,  // 244: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	67,  // 245: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	69,  // 246: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	71,  // 247: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	78,  // 248: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	82,  // 249: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	76,  // 250: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	124, // 251: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	84,  // 252: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	86,  // 253: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	88,  // 254: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	73,  // 255: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	175, // 256: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 257: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	57,  // 258: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	59,  // 259: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	131, // 260: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	184, // 261: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	112, // 262: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	114, // 263: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	116, // 264: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	112, // 265: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	112, // 266: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	80,  // 267: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	90,  // 268: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	96,  // 269: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	98,  // 270: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	101, // 271: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	120, // 272: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	143, // 273: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	146, // 274: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	148, // 275: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	150, // 276: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	228, // [228:277] is the sub-list for method output_type
-	179, // [179:228] is the sub-list for method input_type
-	178, // [178:179] is the sub-list for extension type_name
-	177, // [177:178] is the sub-list for extension extendee
-	0,   // [0:177] is the sub-list for field type_name
+	35,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	33,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
+	32,  // 23: syncagent.v1.HostProgress.reason:type_name -> syncagent.v1.Reason
+	32,  // 24: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
+	34,  // 25: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
+	9,   // 26: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
+	196, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	31,  // 28: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	128, // 29: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	41,  // 30: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
+	10,  // 31: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
+	43,  // 32: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	16,  // 33: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 34: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	16,  // 35: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	47,  // 36: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	53,  // 37: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 38: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	16,  // 39: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	62,  // 40: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	63,  // 41: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	64,  // 42: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	66,  // 43: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	61,  // 44: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	56,  // 45: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	62,  // 46: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	110, // 47: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
+	195, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	56,  // 49: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	195, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	32,  // 51: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
+	195, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
+	65,  // 53: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	32,  // 54: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
+	32,  // 55: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
+	32,  // 56: syncagent.v1.Mirror.lock_reason:type_name -> syncagent.v1.Reason
+	11,  // 57: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	63,  // 58: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	12,  // 59: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	76,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	196, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	92,  // 62: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	95,  // 63: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	93,  // 64: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	94,  // 65: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	100, // 66: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	95,  // 67: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	195, // 68: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	109, // 69: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	108, // 70: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	104, // 71: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	105, // 72: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	106, // 73: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	107, // 74: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	107, // 75: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	103, // 76: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	108, // 77: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	16,  // 78: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	16,  // 79: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	111, // 80: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	110, // 81: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	196, // 82: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	195, // 83: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	122, // 84: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	16,  // 85: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	126, // 86: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 87: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 88: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	17,  // 89: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	42,  // 90: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	128, // 91: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	16,  // 92: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	196, // 93: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	133, // 94: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 95: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	134, // 96: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 97: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	195, // 98: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	62,  // 99: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	186, // 100: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	158, // 101: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	157, // 102: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	136, // 103: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	191, // 104: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	155, // 105: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	135, // 106: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	41,  // 107: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	32,  // 108: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
+	195, // 109: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	174, // 110: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	156, // 111: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	154, // 112: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	138, // 113: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	174, // 114: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	140, // 115: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	141, // 116: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	159, // 117: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	32,  // 118: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
+	142, // 119: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	145, // 120: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	16,  // 121: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	154, // 122: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	152, // 123: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	153, // 124: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	192, // 125: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	13,  // 126: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	159, // 127: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	174, // 128: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	142, // 129: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	139, // 130: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	35,  // 131: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	33,  // 132: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	32,  // 133: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
+	64,  // 134: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	66,  // 135: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	183, // 136: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	181, // 137: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	174, // 138: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	174, // 139: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	166, // 140: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	174, // 141: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	163, // 142: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	162, // 143: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	161, // 144: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	193, // 145: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	194, // 146: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	165, // 147: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	65,  // 148: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	65,  // 149: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	174, // 150: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	174, // 151: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	164, // 152: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	173, // 153: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	170, // 154: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	167, // 155: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	14,  // 156: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	168, // 157: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	174, // 158: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	32,  // 159: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
+	172, // 160: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	172, // 161: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	172, // 162: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	174, // 163: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	32,  // 164: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
+	182, // 165: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	177, // 166: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	175, // 167: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	174, // 168: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	173, // 169: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	171, // 170: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	175, // 171: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	174, // 172: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	169, // 173: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	73,  // 174: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	178, // 175: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	174, // 176: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	76,  // 177: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	74,  // 178: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	123, // 179: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	180, // 180: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	179, // 181: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	65,  // 182: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	65,  // 183: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	32,  // 184: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
+	186, // 185: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	195, // 186: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	16,  // 187: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	195, // 188: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	195, // 189: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	197, // 190: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	15,  // 191: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	17,  // 192: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	44,  // 193: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	46,  // 194: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	49,  // 195: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	18,  // 196: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	20,  // 197: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	51,  // 198: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	25,  // 199: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	29,  // 200: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	38,  // 201: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	39,  // 202: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	42,  // 203: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	127, // 204: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	129, // 205: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	36,  // 206: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	27,  // 207: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	54,  // 208: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	67,  // 209: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	69,  // 210: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	71,  // 211: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	78,  // 212: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	82,  // 213: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	75,  // 214: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	124, // 215: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	84,  // 216: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	86,  // 217: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	88,  // 218: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	73,  // 219: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	160, // 220: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	22,  // 221: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	57,  // 222: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	59,  // 223: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	131, // 224: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	184, // 225: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	112, // 226: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	114, // 227: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	116, // 228: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	118, // 229: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	119, // 230: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	80,  // 231: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	90,  // 232: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	96,  // 233: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	98,  // 234: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	101, // 235: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	120, // 236: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	143, // 237: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	146, // 238: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	148, // 239: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	150, // 240: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	21,  // 241: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	45,  // 242: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	48,  // 243: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	50,  // 244: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	21,  // 245: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	21,  // 246: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	52,  // 247: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	26,  // 248: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	30,  // 249: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	21,  // 250: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	40,  // 251: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	21,  // 252: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	21,  // 253: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	130, // 254: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	37,  // 255: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	28,  // 256: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	55,  // 257: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	68,  // 258: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	70,  // 259: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	72,  // 260: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	79,  // 261: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	83,  // 262: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	77,  // 263: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	125, // 264: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	85,  // 265: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	87,  // 266: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	89,  // 267: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	74,  // 268: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	176, // 269: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	23,  // 270: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	58,  // 271: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	60,  // 272: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	132, // 273: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	185, // 274: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	113, // 275: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	115, // 276: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	117, // 277: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	113, // 278: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	113, // 279: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	81,  // 280: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	91,  // 281: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	97,  // 282: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	99,  // 283: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	102, // 284: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	121, // 285: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	144, // 286: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	147, // 287: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	149, // 288: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	151, // 289: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	241, // [241:290] is the sub-list for method output_type
+	192, // [192:241] is the sub-list for method input_type
+	191, // [191:192] is the sub-list for extension type_name
+	190, // [190:191] is the sub-list for extension extendee
+	0,   // [0:190] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -16722,17 +17053,17 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Error)(nil),
 	}
 	file_agent_api_v1_syncagent_proto_msgTypes[16].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[30].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[47].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[50].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[111].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[31].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[48].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[51].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[112].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   179,
+			NumMessages:   180,
 			NumExtensions: 1,
 			NumServices:   11,
 		},

@@ -201,11 +201,11 @@ func parcelsOf(t *testing.T, f *Conn) (all []record.Parcel) {
 
 // TestProgressAnswer: answers are read as they were written, and text of a peer cannot control a terminal.
 func TestProgressAnswer(t *testing.T) {
-	p := progress.Progress{Fault: "a\x1b[2Jb\xff", Of: []progress.Reached{
+	p := progress.Progress{Fault: progress.Fault("a\x1b[2Jb\xff"), Of: []progress.Reached{
 		{Stage: progress.StageMirrored, Shown: record.Version{HLC: 7, Index: 3}}, {Stage: progress.StageStored, Unmirrored: true},
 	}}
 	got, err := ParseProgress(EncodeProgress(p), 2)
-	if err != nil || got.Fault != "a?[2Jb?" || got.Of[0] != p.Of[0] || got.Of[1] != p.Of[1] {
+	if err != nil || got.Fault.String() != "a?[2Jb?" || got.Of[0] != p.Of[0] || got.Of[1] != p.Of[1] {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for _, b := range [][]byte{nil, EncodeProgress(p)[:20], append(EncodeProgress(p), 0), append([]byte{0, 4}, make([]byte, 2*42+1)...)} {

@@ -117,7 +117,7 @@ func FuzzProgress(f *testing.F) {
 	f.Add(EncodeQuestion(progress.StageMirrored, []progress.PathVersion{{Path: "/a", Version: record.Version{HLC: 1}}, {Path: "/b/c", Version: record.Version{Index: 2}}}))
 	f.Add(EncodeHolds(progress.HoldsQuestion{Of: []record.Want{{PathKey: record.Tag{1}, Version: record.Version{HLC: 1}}}}))
 	f.Add(EncodeHeld(progress.HoldsAnswer{Stays: true, Held: []bool{true, false}}))
-	f.Add(EncodeProgress(progress.Progress{Fault: "f", Of: []progress.Reached{{Stage: progress.StageStored, Unmirrored: true}, {Stage: progress.StageTriggered, Shown: record.Version{HLC: 3}}}}))
+	f.Add(EncodeProgress(progress.Progress{Fault: progress.Fault("f"), Of: []progress.Reached{{Stage: progress.StageStored, Unmirrored: true}, {Stage: progress.StageTriggered, Shown: record.Version{HLC: 3}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if want, of, err := ParseQuestion(b); err == nil && !bytes.Equal(EncodeQuestion(want, of), b) {
 			t.Fatalf("%x is read as a question for %d of %v", b, want, of)
@@ -128,7 +128,7 @@ func FuzzProgress(f *testing.F) {
 		if a, err := ParseHeld(b, 2); err == nil && !bytes.Equal(EncodeHeld(a), b) {
 			t.Fatalf("%x is read as the answer %+v", b, a)
 		}
-		if p, err := ParseProgress(b, 2); err == nil && (len(p.Of) != 2 || Visible([]byte(p.Fault)) != p.Fault) {
+		if p, err := ParseProgress(b, 2); err == nil && (len(p.Of) != 2 || Visible([]byte(p.Fault.String())) != p.Fault.String()) {
 			t.Fatalf("%x is read as the answer %+v", b, p)
 		}
 	})

@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"encoding/json/v2"
+
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/record/wire"
@@ -9,7 +11,7 @@ import (
 // The limits and sizes of questions.
 const (
 	MaxPathVersions = 256 // in one question
-	maxFault        = 300 // bytes
+	maxFault        = 300 // bytes, of each text in it
 	flagUnmirrored  = 0x10
 	Buckets         = 4096   // of a comparison
 	BucketSize      = 4 + 16 // bytes
@@ -48,10 +50,22 @@ func ParseQuestion(b []byte) (want progress.Stage, of []progress.PathVersion, er
 	return want, of, err
 }
 
-// EncodeProgress returns the answer to a question. A long fault is cut.
+// EncodeProgress returns the payload of a FrameProgressed: an empty sentence, the versions, and the fault as JSON if there is one.
+// Long texts in the fault are cut.
 func EncodeProgress(p progress.Progress) []byte {
-	b := appendBlob(nil, []byte(p.Fault[:min(len(p.Fault), maxFault)]))
-	for _, r := range p.Of {
+	b := appendReached(appendBlob(nil, nil), p.Of)
+	if p.Fault.IsZero() {
+		return b
+	}
+	fault, _ := json.Marshal(p.Fault.Cleaned(faultText)) // its strings are valid UTF-8
+	return append(b, fault...)
+}
+
+// faultText returns one text of a fault as a terminal may show it.
+func faultText(text string) string { return Visible([]byte(text[:min(len(text), maxFault)])) }
+
+func appendReached(b []byte, all []progress.Reached) []byte {
+	for _, r := range all {
 		flags := byte(r.Stage)
 		if r.Unmirrored {
 			flags |= flagUnmirrored
@@ -61,16 +75,22 @@ func EncodeProgress(p progress.Progress) []byte {
 	return b
 }
 
-// ParseProgress parses the answer to a question about count versions.
+// ParseProgress parses the answer to a question about count versions. It skips the fields of a fault that it does not know.
 func ParseProgress(b []byte, count int) (p progress.Progress, err error) {
 	r := newReader(b)
-	p.Fault = Visible(r.Blob(maxFault))
+	p.Fault = faultV010(r.Blob(maxFault))
 	for range count {
 		flags := r.U8()
 		if flags&^flagUnmirrored > byte(progress.StageTriggered) {
 			r.Fail("unknown flags %#x", flags)
 		}
 		p.Of = append(p.Of, progress.Reached{Stage: progress.Stage(flags &^ flagUnmirrored), Unmirrored: flags&flagUnmirrored != 0, Shown: versionFrom(&r)})
+	}
+	if r.Err == nil && len(r.Left) > 0 {
+		if json.Unmarshal(r.Bytes(len(r.Left)), &p.Fault) != nil {
+			r.Fail("invalid fault")
+		}
+		p.Fault = p.Fault.Cleaned(faultText)
 	}
 	return p, r.End()
 }

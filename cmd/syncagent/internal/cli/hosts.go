@@ -13,6 +13,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
@@ -163,7 +164,7 @@ func NonReaders(policy *Policy, prefix string, asked []*apiv1.HostProgress) (nam
 // ProblemsOf returns the error of each host, which may be empty.
 func ProblemsOf(hosts []*apiv1.HostProgress) (problems []Problem) {
 	for _, h := range hosts {
-		problems = append(problems, Problem{Host: h.GetName(), Text: h.GetError()})
+		problems = append(problems, Problem{Host: h.GetName(), Text: h.GetError(), Reason: reasons.Of(h.GetReason())})
 	}
 	return problems
 }

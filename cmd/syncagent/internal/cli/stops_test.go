@@ -4,18 +4,26 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"syncagent/internal/progress"
 )
 
 func TestCauseOnce(t *testing.T) {
 	const (
 		refused = "mirror m: the check refused it"
 		short   = "mirror m: held back: a stopped it"
-		detail  = " (step 1 of 2, /x): line 3"
+		detail  = " (wave 1 of 2, /x); line 3"
 		held    = short + ": the check refused it" + detail
 		other   = "mirror n: held back: d stopped it: the probe failed"
 		hidden  = "held back by a; syncagent status on that host shows why"
 		unnamed = "mirror m: held back: another host has stopped it"
 	)
+	fields := map[string]progress.Reason{
+		held:    {Kind: progress.WaitStopped, Held: true, Mirror: "m", Host: "a", Cause: "the check refused it", Step: 1, Steps: 2, Path: "/x"},
+		other:   {Kind: progress.WaitStopped, Held: true, Mirror: "n", Host: "d", Cause: "the probe failed"},
+		hidden:  {Kind: progress.WaitStopped, Held: true, Host: "a", Withheld: true},
+		unnamed: {Kind: progress.WaitStoppedAside, Held: true, Mirror: "m"},
+	}
 	for name, c := range map[string]struct {
 		texts, want []string // of the hosts a, b, c and so on
 		note        string
@@ -28,7 +36,7 @@ func TestCauseOnce(t *testing.T) {
 	} {
 		var problems []Problem
 		for i, text := range c.texts {
-			problems = append(problems, Problem{Host: string(rune('a' + i)), Text: text})
+			problems = append(problems, Problem{Host: string(rune('a' + i)), Text: text, Reason: fields[text]})
 		}
 		var note strings.Builder
 		(&Env{Stderr: &note}).NoteStops(problems)
@@ -37,7 +45,7 @@ func TestCauseOnce(t *testing.T) {
 		}
 		CauseOnce(problems)
 		if !slices.EqualFunc(problems, c.want, func(p Problem, text string) bool { return p.Text == text }) {
-			t.Errorf("%s: %q, want %q", name, problems, c.want)
+			t.Errorf("%s: %+v, want %q", name, problems, c.want)
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/firstsync"
-	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
@@ -54,7 +53,7 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spe
 		if m != nil && !waits { // waves and locks depend on other hosts
 			limit += commandTime
 		}
-		if awaitsCommand && !probing && slices.Contains(m.GetNotes(), progress.ProbeRuns) {
+		if awaitsCommand && !probing && m.GetProbing() {
 			env.Note("%s runs; waiting for its probe", s.Unit())
 			probing = true
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/alarmcode"
@@ -55,7 +56,7 @@ func (a *awaiting) anyBusy(ctx context.Context, r *apiv1.WaitResponse, paths []s
 	busy, behindRollout := map[string]bool{}, map[string]bool{}
 	for _, h := range r.GetHosts() {
 		if h.GetError() == "" && h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED {
-			wait, _ := progress.ParseWaitsForTurn(h.GetWaiting())
+			wait := reasons.Of(h.GetWaitReason())
 			busy[h.GetPeerId()], behindRollout[h.GetPeerId()] = true, wait.Kind == progress.WaitRollout
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/progress"
@@ -108,10 +109,9 @@ func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) 
 	}
 	var failed, pending []string
 	for _, h := range hosts {
-		_, held := cli.HeldBack(h.GetError())
 		switch {
 		case h.GetStage() >= goal:
-		case h.GetStage() > 0 && h.GetError() != "" && !held:
+		case h.GetStage() > 0 && h.GetError() != "" && !h.GetReason().GetHeld():
 			failed = append(failed, h.GetName())
 		default:
 			pending = append(pending, h.GetName())
@@ -134,7 +134,7 @@ func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) 
 // that were not named count too: one of them may be the canary.
 func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) (parts []string) {
 	var reason string
-	var turn progress.Wait // of the first host that names its step
+	var turn progress.Reason // of the first host that names its step
 	var busy []*apiv1.HostProgress
 	stuck := false // a host has a reason not to be busy, so further steps may follow
 	for _, h := range hosts {
@@ -145,7 +145,7 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest
 		default:
 			stuck = stuck || h.GetWaiting() != "" || h.GetError() != ""
 			reason = cmp.Or(reason, ownReason(h))
-			if wait, _ := progress.ParseWaitsForTurn(h.GetWaiting()); wait.Step > 0 && turn.Step == 0 {
+			if wait := reasons.Of(h.GetWaitReason()); wait.Step > 0 && turn.Step == 0 {
 				turn = wait
 			}
 		}
@@ -159,15 +159,15 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest
 	case doing == "":
 		return parts
 	case turn.Step > 0:
-		doing = fmt.Sprintf("step %d of %d: %s", turn.Step, turn.Steps, doing)
+		doing = turn.Wave() + ": " + doing
 	case l.inWaves && !stuck:
-		doing = "last step: " + doing
+		doing = "last wave: " + doing
 	}
 	return append(parts, doing)
 }
 
 // unlessPassed returns what a waiting host says about the one before it, unless that one has passed: the reason is older than its answer.
-func unlessPassed(wait progress.Wait, hosts []*apiv1.HostProgress) string {
+func unlessPassed(wait progress.Reason, hosts []*apiv1.HostProgress) string {
 	for _, h := range hosts {
 		if wait.Host != "" && h.GetName() == wait.Host && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED && h.GetError() == "" {
 			return wait.Host + " has passed"
@@ -198,8 +198,7 @@ func describeBusy(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) stri
 
 // ownReason names a host and says why it waits, unless that is its wave; otherwise it is empty.
 func ownReason(h *apiv1.HostProgress) string {
-	_, forTurn := progress.ParseWaitsForTurn(h.GetWaiting())
-	if h.GetWaiting() == "" || forTurn {
+	if h.GetWaiting() == "" || reasons.Of(h.GetWaitReason()).AwaitsTurn() {
 		return ""
 	}
 	return h.GetName() + ": " + h.GetWaiting()

@@ -11,10 +11,12 @@ import (
 	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
+	"syncagent/internal/progress"
 	"syncagent/internal/test/testkit"
 )
 
@@ -27,7 +29,7 @@ const (
 func TestWaitText(t *testing.T) {
 	hosts := []*apiv1.HostProgress{
 		{Name: "off", PeerId: "1", Error: "not connected"},
-		{Name: "next", PeerId: "2", Stage: stored, Error: "mirror m: held back: bad stopped it: exit status 1"},
+		{Name: "next", PeerId: "2", Stage: stored, Error: "some words", Reason: &apiv1.Reason{Kind: "stopped", Held: true, Host: "bad"}},
 		{Name: "canary", PeerId: "3", Stage: mirrored},
 		{Name: "done", PeerId: "4", Stage: triggered},
 		{Name: "idle", PeerId: "5", Stage: stored, Unmirrored: true},
@@ -49,11 +51,11 @@ func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
 	busy := func(name string, doing apiv1.MirrorActivity_Doing) *apiv1.HostProgress {
 		return &apiv1.HostProgress{Name: name, Stage: stored, Activity: &apiv1.MirrorActivity{Doing: doing}}
 	}
-	waits := func(name, why string) *apiv1.HostProgress {
-		return &apiv1.HostProgress{Name: name, Stage: stored, Waiting: why}
+	waits := func(name string, why progress.Reason) *apiv1.HostProgress {
+		return &apiv1.HostProgress{Name: name, Stage: stored, Waiting: "some words", WaitReason: reasons.Message(why)}
 	}
 	const probing, reloading = apiv1.MirrorActivity_DOING_PROBING, apiv1.MirrorActivity_DOING_RELOADING
-	const tries = "it waits for its turn: web3 is trying it (step 1 of 2, /a)"
+	tries := progress.Reason{Kind: progress.WaitTrying, Host: "web3", Step: 1, Steps: 2, Path: "/a"}
 	done := &apiv1.HostProgress{Name: "web3", Stage: triggered}
 	var line waitLine
 	for _, look := range []struct {
@@ -61,11 +63,11 @@ func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
 		want  string
 	}{
 		{[]*apiv1.HostProgress{busy("web1", reloading), done}, "web1 is reloading; mirrored 1/2, triggered 1/2"},
-		{[]*apiv1.HostProgress{waits("web1", tries), busy("web3", probing)}, "step 1 of 2: web3 is probing; mirrored 0/2, triggered 0/2"},
-		{[]*apiv1.HostProgress{waits("web1", tries), {Name: "web3", Stage: stored}}, "step 1 of 2: web3 is trying it; mirrored 0/2, triggered 0/2"},
-		{[]*apiv1.HostProgress{waits("web1", tries), done}, "step 1 of 2: web3 has passed; mirrored 1/2, triggered 1/2"},
-		{[]*apiv1.HostProgress{waits("web1", "web2 holds the lock"), busy("web2", reloading)}, "web1: web2 holds the lock; web2 is reloading; mirrored 0/2, triggered 0/2"},
-		{[]*apiv1.HostProgress{busy("web1", probing), busy("web2", probing), done}, "last step: web1 and 1 more are probing; mirrored 1/3, triggered 1/3"},
+		{[]*apiv1.HostProgress{waits("web1", tries), busy("web3", probing)}, "wave 1 of 2: web3 is probing; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{waits("web1", tries), {Name: "web3", Stage: stored}}, "wave 1 of 2: canary web3 is testing the change; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{waits("web1", tries), done}, "wave 1 of 2: web3 has passed; mirrored 1/2, triggered 1/2"},
+		{[]*apiv1.HostProgress{waits("web1", progress.Reason{Kind: progress.LockBlocked}), busy("web2", reloading)}, "web1: some words; web2 is reloading; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{busy("web1", probing), busy("web2", probing), done}, "last wave: web1 and 1 more are probing; mirrored 1/3, triggered 1/3"},
 	} {
 		if got := line.text(&apiv1.WaitRequest{Stage: triggered}, look.hosts); got != look.want {
 			t.Errorf("%q, want %q", got, look.want)
@@ -144,7 +146,7 @@ func TestFailedWaitCountsTheHostsThatAreHeldBack(t *testing.T) {
 		r := &apiv1.WaitResponse{}
 		for i, text := range c.errors {
 			name := "web" + string(rune('1'+i))
-			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Stage: stored, Error: text})
+			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Stage: stored, Error: text, Reason: reasons.Message(progress.ParseFaultV010(text))})
 		}
 		for format, want := range map[string]string{"text": c.text, "json": c.json} {
 			w := &Writer{env: &cli.Env{Format: format, Stderr: io.Discard}, wait: &apiv1.WaitRequest{Stage: triggered}}

@@ -387,7 +387,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	case len(values) == 0:
 		return false, nil
 	case turn.Held:
-		return true, s.stopAlone(writeOf(values, turn.Culprit), journal.StoppedValue{Held: turn.Why})
+		return true, s.stopAlone(writeOf(values, turn.Culprit), journal.HeldFor(turn.Why))
 	case !turn.Take, s.tried.aside == s.digestChange(values):
 		return false, nil
 	case s.tried.aside != "": // the next pass tries them, after it has taken in what has come meanwhile
@@ -443,7 +443,7 @@ type Aside struct {
 func (g *Gate) StoppedAside() map[string]string {
 	stopped := map[string]string{}
 	for path, a := range g.SetAside() {
-		if why := cmp.Or(a.Held, a.Refusal.Why); why != "" {
+		if why := cmp.Or(a.WhyHeld().String(), a.Refusal.Why); why != "" {
 			stopped[path] = why
 		}
 	}
@@ -473,7 +473,7 @@ func (s *Stepper) leaveAside(items []plan.Item) {
 		s.expectExpiry(i.Base.Expires)
 		switch a := aside[s.absolute(i.Path)]; {
 		case a.Held != "":
-			s.o.Dir.Fail(i.Path, HeldBack+a.Held)
+			s.o.Dir.Fail(i.Path, a.WhyHeld().HeldBack().String())
 		case a.Refusal.Why != "":
 			s.o.Dir.Fail(i.Path, a.Refusal.Why)
 		}

@@ -38,7 +38,7 @@ func (s *Stepper) advanceTogether(ctx context.Context, p plan.Plan, all parts, w
 		v, isStopped := stoppedAlone(stop, d)
 		return d.missed && isStopped && v.Refusal.Why != ""
 	})
-	if len(missed) == 0 || s.tried.together || s.Held() != "" {
+	if len(missed) == 0 || s.tried.together || !s.Held().IsZero() {
 		return false, nil
 	}
 	st := step{aside: true, change: s.digestChange(slices.Concat(all.differences, missed))}

@@ -24,16 +24,12 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
-
-// HeldBack is mirror.HeldBack.
-const HeldBack = progress.HeldBack
 
 // Directory is the mirror's side: its source, and its files. Paths are relative unless a comment says otherwise.
 type Directory interface {
@@ -300,8 +296,8 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		refusal = s.refusalWithoutLock(&all, whole)
 	}
 	s.split = len(all.change) > 0 && s.hidesPartOfChange()
-	if why := s.Held(); why != "" {
-		refusal = HeldBack + why
+	if why := s.Held(); !why.IsZero() {
+		refusal = why.String()
 	}
 	turn := s.turn(all, whole.change, refusal != "")
 	s.plan.confirmed = turn.Confirmed

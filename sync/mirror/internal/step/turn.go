@@ -10,21 +10,21 @@ import (
 
 // This file asks the gate whether a change may go live, and records why its paths stay behind if it may not.
 
-// Held returns why only a confirmation lets the change through, although no host has refused it; empty if that is not so.
-func (s *Stepper) Held() string {
+// Held returns why only a confirmation lets the change through, although no host has refused it; zero if that is not so.
+func (s *Stepper) Held() progress.Reason {
 	switch {
 	case s.now.Unsure:
-		return s.now.FillHeld
+		return progress.Reason{Kind: progress.WaitOther, Held: true, Cause: s.now.FillHeld}
 	case s.split:
-		return progress.WaitRollout.String()
+		return progress.Reason{Kind: progress.WaitRollout, Held: true}
 	}
-	return ""
+	return progress.Reason{}
 }
 
 // HoldsBack reports whether a file stays behind because of Held, or because another host has stopped its value with a TTL.
 func (s *Stepper) HoldsBack(path string) bool {
 	_, pending := s.now.Pending.Files[path]
-	return (pending && s.Held() != "") || s.o.Gate.SetAside()[s.absolute(path)].Held != ""
+	return (pending && !s.Held().IsZero()) || s.o.Gate.SetAside()[s.absolute(path)].Held != ""
 }
 
 // leaveBehind records why paths stay at their last good state, and when the first of their files expires. Paths that only wait for

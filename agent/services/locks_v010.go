@@ -1,0 +1,13 @@
+//go:build linux && !client
+
+package services
+
+import "syncagent/internal/progress"
+
+// reason returns Reason, also from a report that a follower of 0.10.0 has written.
+func (e *waitError) reason() progress.Reason {
+	if e.Reason.IsZero() {
+		return progress.ParseWaitV010(e.Why)
+	}
+	return e.Reason
+}
