@@ -22,7 +22,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // Alarm is something that an operator must look at.
@@ -33,9 +33,9 @@ type Alarm struct {
 	Message string
 	Hint    string
 
-	Cause    string          // which one of several, see package alarmcode; may be empty
-	Reason   progress.Reason // the fields of the failure or the wait that Message names; may be zero
-	Deadline time.Time       // see apiv1.Alarm; may be zero
+	Cause    string        // which one of several, see package alarmcode; may be empty
+	Reason   holdup.Reason // the fields of the failure or the wait that Message names; may be zero
+	Deadline time.Time     // see apiv1.Alarm; may be zero
 }
 
 // maxAlarms bounds the list. Codes are few; a subject that runs wild must not fill the memory.

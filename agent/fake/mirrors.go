@@ -6,6 +6,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/internal/erasure"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -55,8 +56,8 @@ func (NoMirrors) Stopped() []*apiv1.StoppedMirror { return nil }
 func (NoMirrors) SingleValues() map[string]string { return nil }
 
 // AskActivity implements fleet.Mirrors.
-func (NoMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (progress.Reason, *apiv1.MirrorActivity) {
-	return progress.Reason{}, nil
+func (NoMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (holdup.Reason, *apiv1.MirrorActivity) {
+	return holdup.Reason{}, nil
 }
 
 // AskUses implements fleet.Mirrors.

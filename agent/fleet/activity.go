@@ -12,6 +12,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 )
 
@@ -74,9 +75,9 @@ func (q *Querier) askWhyWaiting(ctx context.Context, hosts []*hostProgress) {
 	for _, h := range hosts {
 		switch output := h.activity.GetOutput(); {
 		case h.hasFailed() && output != "":
-			h.waiting, h.activity = progress.Reason{}, &apiv1.MirrorActivity{Output: output, Scope: h.activity.GetScope()}
+			h.waiting, h.activity = holdup.Reason{}, &apiv1.MirrorActivity{Output: output, Scope: h.activity.GetScope()}
 		case h.hasFailed():
-			h.waiting, h.activity = progress.Reason{}, nil
+			h.waiting, h.activity = holdup.Reason{}, nil
 		case h.activity.GetFailingHolder(): // a rollout has to know that
 		default:
 			h.activity = nil
@@ -121,11 +122,11 @@ func (h *hostProgress) mirroredUpTo(stage progress.Stage) (found []progress.Path
 
 // explanation returns what a caller may know of the answer to askAbout. Its texts need the right to read all that they may name.
 // A command can also print what is not in the store. So short of reading everything, only a caller that may deploy gets the output.
-func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting progress.Reason, activity *apiv1.MirrorActivity) {
+func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting holdup.Reason, activity *apiv1.MirrorActivity) {
 	mayRead := c.Control || c.MayRead(p, cmp.Or(h.activity.GetScope(), "/"))
 	waiting = h.waiting.Narrow(func(lock string) bool { return c.Control || c.MayRead(p, lock) })
 	if !waiting.IsZero() && !mayRead {
-		waiting = progress.Reason{Kind: progress.WaitOther, Withheld: true}
+		waiting = holdup.Reason{Kind: holdup.WaitOther, Withheld: true}
 	}
 	if h.activity == nil {
 		return waiting, nil

@@ -10,6 +10,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -44,9 +45,9 @@ type countedMirrors struct {
 	asked *atomic.Int64
 }
 
-func (m countedMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (progress.Reason, *apiv1.MirrorActivity) {
+func (m countedMirrors) AskActivity(context.Context, record.PublicKey, []progress.PathVersion) (holdup.Reason, *apiv1.MirrorActivity) {
 	m.asked.Add(1)
-	return progress.Reason{Kind: progress.WaitJustCome}, nil
+	return holdup.Reason{Kind: holdup.WaitJustCome}, nil
 }
 
 // anyPeers can be embedded, unlike Peers, which has a method of its own name.
@@ -61,7 +62,7 @@ func (usualPatience) WithPatience(ctx context.Context, _ record.PublicKey, usual
 func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 	var asked atomic.Int64
 	q := &Querier{own: Responder{Mirrors: countedMirrors{asked: &asked}, Peers: usualPatience{}}}
-	fleetAt := func(stage progress.Stage, fault progress.Reason) (hosts []*hostProgress) {
+	fleetAt := func(stage progress.Stage, fault holdup.Reason) (hosts []*hostProgress) {
 		for range 3 * maxExplained {
 			last := progress.Progress{Of: []progress.Reached{{Stage: stage}}, Fault: fault}
 			hosts = append(hosts, &hostProgress{placed: []progress.PathVersion{{Path: "/a"}}, last: last})
@@ -69,15 +70,15 @@ func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 		return hosts
 	}
 
-	done := fleetAt(progress.StageTriggered, progress.Reason{})
+	done := fleetAt(progress.StageTriggered, holdup.Reason{})
 	q.askActivity(t.Context(), done, progress.StageTriggered, true)
 	q.askActivity(t.Context(), done[:3], progress.StageTriggered, true)
 	if n := asked.Swap(0); n != 3 {
 		t.Errorf("%d questions after a success, want only the 3 of the small fleet", n)
 	}
 
-	canary := fleetAt(progress.StageStored, progress.Fault("the check refused it"))[:1]
-	held := fleetAt(progress.StageStored, progress.Reason{Kind: progress.WaitStopped, Held: true, Host: "web1"})
+	canary := fleetAt(progress.StageStored, holdup.Fault("the check refused it"))[:1]
+	held := fleetAt(progress.StageStored, holdup.Reason{Kind: holdup.WaitStopped, Held: true, Host: "web1"})
 	q.askActivity(t.Context(), slices.Concat(held, canary), progress.StageTriggered, false)
 	if n := asked.Load(); n != maxExplained || canary[0].waiting.IsZero() {
 		t.Errorf("%d questions after a failure, and the canary has said %q", n, canary[0].waiting)

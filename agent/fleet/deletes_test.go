@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -54,7 +55,7 @@ func (f *files) Ask([]progress.PathVersion) { time.Sleep(f.takes) }
 func (f *files) Progress(p progress.PathVersion, _ record.Version, _ bool) fleet.MirrorProgress {
 	switch {
 	case p.Path == f.left:
-		return fleet.MirrorProgress{Mirrored: true, Fault: progress.Fault("mirror site: refused")}
+		return fleet.MirrorProgress{Mirrored: true, Fault: holdup.Fault("mirror site: refused")}
 	case strings.HasSuffix(p.Path, "1"):
 		return fleet.MirrorProgress{}
 	}

@@ -16,6 +16,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/internal/erasure"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
@@ -91,7 +92,7 @@ type Mirrors interface {
 	// a delete.
 	Progress(placed progress.PathVersion, shown record.Version, visible bool) MirrorProgress
 	// AskActivity asks a host, which may be this one, why its files wait for other hosts, and what its mirrors do with the paths.
-	AskActivity(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (whyWaiting progress.Reason, _ *apiv1.MirrorActivity)
+	AskActivity(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (whyWaiting holdup.Reason, _ *apiv1.MirrorActivity)
 	// AskUses asks a host, which may be this one, how it uses some paths.
 	AskUses(ctx context.Context, host record.PublicKey, paths []string) (*apiv1.FileUses, error)
 	// LeaveLocks takes this host out of all restart locks until stay is called, which is set even with an error.
@@ -104,8 +105,8 @@ type Mirrors interface {
 type MirrorProgress struct {
 	Mirrored bool // at least one holds the path
 	Stage    progress.Stage
-	Fault    progress.Reason // what holds one of them up; may be zero
-	Scope    string          // the step and the path in Fault are only for hosts that may read this prefix; empty: "/"
+	Fault    holdup.Reason // what holds one of them up; may be zero
+	Scope    string        // the step and the path in Fault are only for hosts that may read this prefix; empty: "/"
 }
 
 // MirrorPaused is the state of a mirror that the configuration keeps from running.

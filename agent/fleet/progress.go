@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
@@ -37,7 +38,7 @@ type hostProgress struct {
 	placed  []progress.PathVersion
 	last    progress.Progress // empty: nothing is known
 	err     error             // why nothing is known, or no more
-	waiting progress.Reason   // why its files wait for other hosts
+	waiting holdup.Reason     // why its files wait for other hosts
 	whole   bool              // placed is one write, and only its first path was asked for
 	asCopy  bool              // a path counts only if the host holds it and stays
 	limit   time.Duration     // of follow, with patience for a slow line; 0: none
@@ -163,7 +164,7 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 		switch {
 		case err != nil:
 		case !answer.Stays && h.key != q.own.Self: // the caller has chosen to write here
-			nothing.Fault = progress.Fault(faultLeaving)
+			nothing.Fault = holdup.Fault(faultLeaving)
 			return nothing, nil
 		case !slices.Contains(answer.Held, false):
 			return reached, nil
@@ -179,7 +180,7 @@ func (q *Querier) confirmCopies(ctx context.Context, h *hostProgress, reached pr
 func (q *Querier) followMember(ctx context.Context, host record.PublicKey, placed []progress.PathVersion, want progress.Stage) (progress.Progress, error) {
 	hidden := func(p progress.PathVersion) bool { return !q.values.Store.Policy().MayReadPath(host, p.Path) }
 	last, err := q.own.Peers.Follow(ctx, host, placed, want)
-	for last.Fault.Kind == progress.Unreadable && want != progress.StageNone && !slices.ContainsFunc(placed, hidden) && pause.For(ctx, progress.MaxPause) {
+	for last.Fault.Kind == holdup.Unreadable && want != progress.StageNone && !slices.ContainsFunc(placed, hidden) && pause.For(ctx, progress.MaxPause) {
 		if next, failed := q.own.Peers.Follow(ctx, host, placed, want); failed == nil {
 			last = next
 		}
@@ -219,15 +220,15 @@ func (h *hostProgress) unmirrored() bool {
 
 // withoutPaths returns what stands for a fault that may name paths. Nothing passes but the name of a host in the policy that holds the
 // change back, and that a mirror is switched off.
-func withoutPaths(fault progress.Reason, p *acl.Policy) progress.Reason {
+func withoutPaths(fault holdup.Reason, p *acl.Policy) holdup.Reason {
 	_, known := p.KeyOf(fault.Host)
 	switch {
 	case fault.Held && known:
-		return progress.Reason{Kind: progress.WaitStopped, Held: true, Host: fault.Host, Withheld: true}
+		return holdup.Reason{Kind: holdup.WaitStopped, Held: true, Host: fault.Host, Withheld: true}
 	case fault.SwitchedOff():
-		return progress.Reason{Kind: fault.Kind, Withheld: true}
+		return holdup.Reason{Kind: fault.Kind, Withheld: true}
 	}
-	return progress.Reason{Kind: progress.Failed, Withheld: true}
+	return holdup.Reason{Kind: holdup.Failed, Withheld: true}
 }
 
 // explain adds to the answer to a caller what holds the host up.
@@ -240,10 +241,10 @@ func (h *hostProgress) explain(out *apiv1.HostProgress, c *access.Caller, p *acl
 	out.Error, out.Waiting, out.Activity = fault.String(), waiting.Waiting(), activity
 	if h.removal.Path != "" {
 		out.Error = "the removal of " + h.removal.Path + " is not done: " + cmp.Or(out.Error, out.Waiting, "it has not taken effect there yet")
-		fault = cmp.Or(fault, progress.Reason{Kind: progress.Failed, Path: h.removal.Path, Cause: "its removal is not done"})
+		fault = cmp.Or(fault, holdup.Reason{Kind: holdup.Failed, Path: h.removal.Path, Cause: "its removal is not done"})
 	}
 	if h.err != nil && fault.IsZero() {
-		fault = progress.Reason{Kind: progress.NoAnswer, Cause: h.err.Error()}
+		fault = holdup.Reason{Kind: holdup.NoAnswer, Cause: h.err.Error()}
 		out.Error = fault.String()
 	}
 	out.Reason, out.WaitReason = reasons.Message(fault), reasons.Message(waiting)

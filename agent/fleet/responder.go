@@ -12,6 +12,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -78,12 +79,12 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 			continue
 		}
 		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
-			out.Fault = cmp.Or(out.Fault, progress.Reason{Kind: progress.Unreadable})
+			out.Fault = cmp.Or(out.Fault, holdup.Reason{Kind: holdup.Unreadable})
 			continue
 		}
 		reached, fault, err := o.one(snap, placed, want, mayRead, behind)
 		if err != nil {
-			fault = progress.Fault("its store cannot be read") // it has an alarm
+			fault = holdup.Fault("its store cannot be read") // it has an alarm
 		}
 		out.Of[i], out.Fault = reached, cmp.Or(out.Fault, fault)
 	}
@@ -105,14 +106,14 @@ func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.
 // one returns how far the agent is with one path, and what holds it up on the way to want.
 func (o Responder) one(snap kv.Snapshot, placed progress.PathVersion, want progress.Stage, mayRead func(prefix string) bool,
 	behind func() (time.Duration, bool),
-) (r progress.Reached, fault progress.Reason, err error) {
+) (r progress.Reached, fault holdup.Reason, err error) {
 	shown, visible, err := snap.Shown(placed.Path)
 	if err != nil {
 		return r, fault, err
 	}
 	r.Shown = shown
 	if !visible && shown == placed.Version && o.expiredEarly(snap, placed, behind) {
-		return r, progress.Fault("the value has expired there already: check its clock"), nil
+		return r, holdup.Fault("the value has expired there already: check its clock"), nil
 	}
 	stored, err := snap.Holds(o.Network.PathKey(placed.Path), placed.Version)
 	if err != nil || !stored {

@@ -10,6 +10,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
@@ -35,7 +36,7 @@ func (n *farNetwork) Follow(ctx context.Context, peer record.PublicKey, of []pro
 		if !pause.For(ctx, n.delay) {
 			return p, ctx.Err()
 		}
-		mirrored, p.Fault = "/db", progress.Fault(n.fault)
+		mirrored, p.Fault = "/db", holdup.Fault(n.fault)
 	}
 	for _, placed := range of {
 		r := progress.Reached{Stage: progress.StageStored, Unmirrored: placed.Path != mirrored}

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/sys/pause"
 
@@ -112,7 +113,7 @@ type laggingNetwork struct {
 
 func (n *laggingNetwork) Follow(context.Context, record.PublicKey, []progress.PathVersion, progress.Stage) (progress.Progress, error) {
 	if time.Now().Before(n.until) {
-		return progress.Progress{Of: []progress.Reached{{}}, Fault: progress.Reason{Kind: progress.Unreadable}}, nil
+		return progress.Progress{Of: []progress.Reached{{}}, Fault: holdup.Reason{Kind: holdup.Unreadable}}, nil
 	}
 	return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}}, nil
 }
@@ -133,11 +134,11 @@ func TestWaitGivesAHostTimeToGetTheNewestPolicy(t *testing.T) {
 }
 
 func TestG7_NarrowCallerLearnsOnlyWhichHostHoldsAChangeBack(t *testing.T) {
-	for fault, want := range map[progress.Reason]string{
-		{Kind: progress.WaitStopped, Held: true, Mirror: "hush", Host: "db1", Cause: "/hush/key", Step: 1, Path: "/hush/key"}: "held back by db1;",
-		{Kind: progress.WaitStopped, Held: true, Mirror: "hush", Host: "hush"}:                                                "a mirror or a trigger there fails;",
-		{Kind: progress.WaitOther, Held: true, Mirror: "hush", Cause: "/hush/key"}:                                            "a mirror or a trigger there fails;",
-		{Kind: progress.Paused, Mirror: "hush"}:                                                                               "a mirror there: it is paused",
+	for fault, want := range map[holdup.Reason]string{
+		{Kind: holdup.WaitStopped, Held: true, Mirror: "hush", Host: "db1", Cause: "/hush/key", Step: 1, Path: "/hush/key"}: "held back by db1;",
+		{Kind: holdup.WaitStopped, Held: true, Mirror: "hush", Host: "hush"}:                                                "a mirror or a trigger there fails;",
+		{Kind: holdup.WaitOther, Held: true, Mirror: "hush", Cause: "/hush/key"}:                                            "a mirror or a trigger there fails;",
+		{Kind: holdup.Paused, Mirror: "hush"}:                                                                               "a mirror there: it is paused",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newHost(t, &leavingNetwork{answer: progress.Progress{Fault: fault}})
@@ -160,7 +161,7 @@ type tellingNetwork struct {
 }
 
 func (n *tellingNetwork) Follow(_ context.Context, _ record.PublicKey, placed []progress.PathVersion, _ progress.Stage) (progress.Progress, error) {
-	p := progress.Progress{Of: make([]progress.Reached, len(placed)), Fault: progress.Fault("mirror hush: /srv/hush/key is no file")}
+	p := progress.Progress{Of: make([]progress.Reached, len(placed)), Fault: holdup.Fault("mirror hush: /srv/hush/key is no file")}
 	for i := range p.Of {
 		p.Of[i] = progress.Reached{Stage: progress.StageStored, Shown: n.shown}
 	}
@@ -320,8 +321,8 @@ func (n *repairedNetwork) Follow(ctx context.Context, host record.PublicKey, _ [
 		return n.canary, nil
 	}
 	if time.Now().Before(n.until.Add(time.Duration(i) * time.Second)) {
-		return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: progress.Reason{
-			Kind: progress.WaitStopped, Held: true, Mirror: "tls", Host: "db1", Cause: "the probe failed",
+		return progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: holdup.Reason{
+			Kind: holdup.WaitStopped, Held: true, Mirror: "tls", Host: "db1", Cause: "the probe failed",
 		}}, nil
 	}
 	pause.For(ctx, 20*time.Second) // its own probe
@@ -330,7 +331,7 @@ func (n *repairedNetwork) Follow(ctx context.Context, host record.PublicKey, _ [
 
 func TestWaitOutlastsTheStopOfAHostThatHasPassed(t *testing.T) {
 	passed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageTriggered}}}
-	failed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: progress.Fault("mirror tls: the probe failed")}
+	failed := progress.Progress{Of: []progress.Reached{{Stage: progress.StageStored}}, Fault: holdup.Fault("mirror tls: the probe failed")}
 	for name, c := range map[string]struct {
 		canary      progress.Progress
 		stop, limit time.Duration

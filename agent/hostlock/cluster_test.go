@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
@@ -49,7 +50,7 @@ type host struct {
 	locks   *Locks // nil while its agent is off
 	stop    func() // ends its agent, which saves nothing then
 	mirrors []Mirror
-	denied  map[string]progress.Reason
+	denied  map[string]holdup.Reason
 }
 
 // newCluster returns two hosts whose agents are off.
@@ -110,7 +111,7 @@ func (h *host) start() {
 		File: h.file, Store: h, Network: h, Log: slog.New(slog.DiscardHandler),
 		AwaitCatchUp: func(context.Context) bool { return true },
 		Mirrors:      func() (all []Mirror) { h.change(func() { all = h.mirrors }); return all },
-		SetDenied:    func(denied map[string]progress.Reason) { h.change(func() { h.denied = denied }) },
+		SetDenied:    func(denied map[string]holdup.Reason) { h.change(func() { h.denied = denied }) },
 	})
 	ctx, cancel := context.WithCancel(h.t.Context())
 	var running sync.WaitGroup
@@ -194,7 +195,7 @@ func (h *host) Ask(ctx context.Context, key record.PublicKey, of []progress.Path
 	for i, asked := range of {
 		p.Of[i].Shown = snap.last(asked.Path).Version
 		if !locks.VouchesFor(asked.Path, p.Of[i].Shown) {
-			p.Fault = progress.Fault("it has yet to write its value")
+			p.Fault = holdup.Fault("it has yet to write its value")
 		}
 	}
 	return p, nil

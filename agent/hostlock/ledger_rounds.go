@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
 )
@@ -73,7 +73,7 @@ func (b *ledger) noteRound(prefix string, r roundResult) {
 		l.version, l.since, l.others = r.version, r.version.HLC.Time(), r.others
 		l.why, l.blockedByOther = r.blocker.Explain(prefix), r.blocker.Lasts()
 		if r.asked {
-			l.forecast = progress.Reason{}
+			l.forecast = holdup.Reason{}
 		}
 		if r.took {
 			l.held = true
@@ -92,7 +92,7 @@ func (b *ledger) noteHindered(prefix, cause, detail string) {
 }
 
 // noteDenied records that the policy does not let this host take part in a lock.
-func (b *ledger) noteDenied(prefix string, why progress.Reason) {
+func (b *ledger) noteDenied(prefix string, why holdup.Reason) {
 	b.update(prefix, func(l *lock) {
 		l.apply(rightsMissing)
 		l.why = why

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 )
 
@@ -89,10 +89,10 @@ func (b *ledger) OthersOfAny() (hosts []record.PublicKey) {
 }
 
 // denials returns the locks that this host needs but for which the policy gives it no rights: the reason for an alarm, by prefix.
-func (b *ledger) denials() map[string]progress.Reason {
+func (b *ledger) denials() map[string]holdup.Reason {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	denied := map[string]progress.Reason{}
+	denied := map[string]holdup.Reason{}
 	for prefix, l := range b.byPrefix {
 		if l.state == lockDenied && (l.mirrored || len(l.users) > 0) {
 			denied[prefix] = l.why

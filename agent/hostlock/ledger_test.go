@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 const (
@@ -90,7 +90,7 @@ func TestLedgerLogsEachNewReasonOfAWaitOnce(t *testing.T) {
 	var log strings.Builder
 	b := startLedger(filepath.Join(t.TempDir(), "locks.json"))
 	b.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	deny := func(why string) func() { return func() { b.noteDenied(testLock, progress.Fault(why)) } }
+	deny := func(why string) func() { return func() { b.noteDenied(testLock, holdup.Fault(why)) } }
 	for i, step := range []struct {
 		do     func()
 		reason string // as the log writes it; empty: no line

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )
@@ -44,11 +44,11 @@ type lock struct {
 	// others are the other hosts that have registered for the lock, as of that round.
 	others []record.PublicKey
 	// why tells a user that wants the lock why the host does not have it. It is empty if no reason is known.
-	why progress.Reason
+	why holdup.Reason
 	// blockedByOther says that why names a host that blocks the lock, and does not merely ask for it at the same time. It only describes why.
 	blockedByOther bool
 	// forecast says which host would block the lock if a user wanted it. It is empty if none would, and while a user wants it.
-	forecast progress.Reason
+	forecast holdup.Reason
 }
 
 // apply changes the state of the lock by an event.

@@ -8,6 +8,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
@@ -32,7 +33,7 @@ type Options struct {
 	// Mirrors returns all mirrors of the host, whether or not they run. It is called every second.
 	Mirrors func() []Mirror
 	// SetDenied replaces the alarms about locks for which the policy gives this host no rights. The keys are their prefixes.
-	SetDenied func(denied map[string]progress.Reason)
+	SetDenied func(denied map[string]holdup.Reason)
 	// Log gets the errors that no caller sees, and at debug level each new reason of a wait.
 	Log *slog.Logger
 }

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/selfpath"
@@ -148,7 +148,7 @@ func (r *rounds) withdraw(ctx context.Context) (next time.Duration, err error) {
 }
 
 // whyDenied says what the policy lacks for this host to take part in the lock.
-func (r *rounds) whyDenied() progress.Reason {
+func (r *rounds) whyDenied() holdup.Reason {
 	name := r.store.Policy().Alias(r.store.Self())
 	if !selfpath.IsName(name) {
 		return restartlock.Hindered(r.prefix, "the policy has no name for it", "")

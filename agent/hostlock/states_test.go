@@ -10,7 +10,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/sys/statefile"
 )
@@ -27,7 +27,7 @@ func checkRows[S, E comparable](t *testing.T, table transitions[S, E], taken map
 
 func TestG17_LockIsLentOnlyWhenReady(t *testing.T) {
 	complete := func(b *ledger) { b.noteRound(testLock, roundResult{}) }
-	deny := func(b *ledger) { b.noteDenied(testLock, progress.Fault("no rights")) }
+	deny := func(b *ledger) { b.noteDenied(testLock, holdup.Fault("no rights")) }
 	hinder := func(b *ledger) { b.noteHindered(testLock, "the disk is full", "") }
 	type step struct {
 		do   func(*ledger)

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/sys/pause"
 )
@@ -51,7 +51,7 @@ type User struct {
 	// grant is the name of the agent's grant. It counts only with granted.
 	grant string
 	// why is the agent's reason for not granting the lock, or the reason why the agent cannot be asked. It may be zero.
-	why progress.Reason
+	why holdup.Reason
 	// starts counts the calls that may start a change or a command. Run gives nothing back if it grows while Run looks at the mirror.
 	starts uint64
 	// changed is closed and replaced when the answer of AtGate may have changed.
@@ -130,19 +130,19 @@ func (u *User) Grant() string {
 }
 
 // Wait says why a command or a change of the mirror waits for the lock. It is zero if none does.
-func (u *User) Wait() progress.Reason {
+func (u *User) Wait() holdup.Reason {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if (u.commandWaits && !u.isPermitted()) || (u.changeDue && !u.mayChange()) {
 		return cmp.Or(u.why, restartlock.Asking(u.prefix))
 	}
-	return progress.Reason{}
+	return holdup.Reason{}
 }
 
 // IsRefused reports whether the mirror waits for the lock, and the agent has said why it cannot have it.
 func (u *User) IsRefused() bool {
 	why := u.Wait()
-	return !why.IsZero() && why.Kind != progress.LockAsking
+	return !why.IsZero() && why.Kind != holdup.LockAsking
 }
 
 // Changes returns a channel that is closed when the answer of AtGate may have changed. For a nil User, it returns nil.

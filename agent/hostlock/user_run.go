@@ -8,7 +8,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/sys/pause"
 )
@@ -51,7 +51,7 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 	var told *apiv1.LockRequest
 	var toldAt time.Time
 	var granted bool
-	var logged progress.Reason
+	var logged holdup.Reason
 	for {
 		r := &apiv1.LockRequest{Prefix: u.prefix, Journal: o.Journal()}
 		r.Need, r.Fails = u.need(o.Use)
@@ -66,7 +66,7 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 			granted = u.noteAnswer(r.GetNeed(), answer, err)
 			told, toldAt = r, time.Now()
 		}
-		if why := u.Wait(); why != logged && why.Kind != progress.LockAsking && ctx.Err() == nil {
+		if why := u.Wait(); why != logged && why.Kind != holdup.LockAsking && ctx.Err() == nil {
 			logged = why
 			if !why.IsZero() {
 				o.Log.Info("a command waits", "reason", why.String())
@@ -106,7 +106,7 @@ func (u *User) need(look func() restartlock.Use) (need apiv1.LockRequest_Need, f
 		need = apiv1.LockRequest_NEED_SKIP
 	case rests && use == restartlock.Use{}:
 		need = apiv1.LockRequest_NEED_DONE
-		u.granted, u.used, u.commandWaits, u.why = false, false, false, progress.Reason{}
+		u.granted, u.used, u.commandWaits, u.why = false, false, false, holdup.Reason{}
 	case u.commandWaits, u.changeDue:
 		need = apiv1.LockRequest_NEED_WANT
 	}

@@ -19,7 +19,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
@@ -68,7 +68,7 @@ func TestAlarmStaysUntilTheOutcomeIsKnown(t *testing.T) {
 func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	t.Parallel()
 	held := &apiv1.Mirror{Name: "m", State: string(mirror.StateHeld), Cause: alarmcode.CauseStopped, LastError: "held back: web1 stopped it"}
-	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), WaitReason: &apiv1.Reason{Kind: string(progress.WaitTrying), Host: "web1"}}
+	waits := &apiv1.Mirror{Name: "m", State: string(mirror.StateSyncing), WaitReason: &apiv1.Reason{Kind: string(holdup.WaitTrying), Host: "web1"}}
 	now := alarmsOf([]state{{status: waits}}, alarmsOf([]state{{status: held}}, nil, time.Now()), time.Now())
 	if got := now[alarmcode.MirrorHeld]["m"].Message; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is testing") {
 		t.Errorf("the message is %q", got)

@@ -10,6 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/hostlock"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
@@ -74,7 +75,7 @@ func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned, retry bool) 
 }
 
 // waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
-var waitsForLock = progress.Reason{Kind: progress.WaitLock}
+var waitsForLock = holdup.Reason{Kind: holdup.WaitLock}
 
 // lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
 // The function reports whether a change of some paths runs a command.
@@ -99,16 +100,16 @@ func (one *Mirror) waitsOnlyForLock() bool {
 }
 
 // lockWait says why the mirror waits for a lock, or for its check under the lock, and how to skip that; zero: it does not wait.
-func (one *Mirror) lockWait() progress.Reason {
+func (one *Mirror) lockWait() holdup.Reason {
 	if one.lock == nil {
-		return progress.Reason{}
+		return holdup.Reason{}
 	}
 	confirm := ", on the waiting host: syncagent mirror confirm " + shell.Quote(cmp.Or(one.service, one.title))
 	_, failure := one.CheckWait()
 	why := one.lock.Wait()
 	switch {
 	case failure != nil && !one.ownLock.IsRefused(): // each attempt of the check asks for the lock for a moment
-		return progress.Reason{Kind: progress.LockCheckFails, Cause: failure.Error(), Remedy: "to run it anyway" + confirm}
+		return holdup.Reason{Kind: holdup.LockCheckFails, Cause: failure.Error(), Remedy: "to run it anyway" + confirm}
 	case why.IsZero():
 		return why
 	case why.Remedy != "":
@@ -128,7 +129,7 @@ func (one *Mirror) addLockWait(s *mirror.Status) {
 	if !why.IsZero() {
 		s.Notes = append(s.Notes, why.String())
 	}
-	if s.Waits.Kind == progress.WaitLock {
+	if s.Waits.Kind == holdup.WaitLock {
 		s.Waits = why
 	}
 	output, _ := one.CheckWait()

@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/rollout"
 	"syncagent/agent/staging"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -102,7 +103,7 @@ func writesBehind(store staging.Store, change []mirror.Planned) (writes []record
 }
 
 // setLocksDenied replaces the alarms about the locks for which the policy gives this host no rights.
-func (s *Set) setLocksDenied(denied map[string]progress.Reason) {
+func (s *Set) setLocksDenied(denied map[string]holdup.Reason) {
 	alarms := map[string]alarm.Alarm{}
 	for prefix, why := range denied {
 		alarms[prefix] = alarm.Alarm{Message: why.String(), Reason: why}

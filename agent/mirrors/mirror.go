@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/hostlock"
 	"syncagent/agent/source"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
 	"syncagent/internal/sys/stall"
@@ -267,7 +268,7 @@ func (one *Mirror) complete(s mirror.Status) mirror.Status {
 		if s.LastError != "" && len(s.Problems) == 1 { // of its only file
 			s.LastError = s.Problems[0].Reason
 			if s.LastError != s.Reason.String() { // the error has no other part any more
-				s.Reason = progress.Reason{}
+				s.Reason = holdup.Reason{}
 			}
 		}
 		if s.Cause == alarmcode.CauseUnwritable {
@@ -291,14 +292,14 @@ func (one *Mirror) complete(s mirror.Status) mirror.Status {
 		one.amend(&s)
 	}
 	if why := one.stalled(); why != "" {
-		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, why, alarmcode.CauseStalled, progress.Reason{}
+		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, why, alarmcode.CauseStalled, holdup.Reason{}
 	}
 	if one.closed != "" {
-		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, one.closed, alarmcode.CauseClosed, progress.Reason{}
+		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, one.closed, alarmcode.CauseClosed, holdup.Reason{}
 	}
 	if one.paused {
 		s.State, s.LastError, s.Cause = statePaused, "its configuration says so: files do not follow, and no command runs", ""
-		s.Reason = progress.Reason{}
+		s.Reason = holdup.Reason{}
 	}
 	return s
 }
@@ -349,7 +350,7 @@ func (one *Mirror) Progress(path string) (p mirror.Progress, mirrored bool) {
 		f = fileState{Missing: true, mirrored: true}
 	}
 	if f.Fault.IsZero() && one.stalled() != "" {
-		f.Fault, f.Kind = progress.Fault("the mirror makes no progress"), progress.FaultMirror
+		f.Fault, f.Kind = holdup.Fault("the mirror makes no progress"), progress.FaultMirror
 	}
 	return f.Progress, f.mirrored
 }

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/fleet"
 	"syncagent/agent/kv"
 	"syncagent/agent/rollout"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -29,7 +30,7 @@ type question struct {
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
 	if !s.waves.locks.VouchesFor(placed.Path, shown) {
-		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: progress.Fault("it has yet to write the value of its restart lock")}
+		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: holdup.Fault("it has yet to write the value of its restart lock")}
 	}
 	if s.awaitsName(placed.Path) {
 		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored}
@@ -56,7 +57,7 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 		}
 		// Before its first text, a template claims its whole prefix. A rollout gives such a host a moment, and then leaves it out of the step.
 		if q.rollouts && f.isTemplate() && !record.AnyCovers(f.uses, q.Path) && !isAwaited() {
-			reached.Fault = cmp.Or(reached.Fault, f.named(progress.Fault("its template has not been rendered yet")))
+			reached.Fault = cmp.Or(reached.Fault, f.named(holdup.Fault("its template has not been rendered yet")))
 		}
 		if f.Kind.Holds() {
 			held = slowest(held, reached)
@@ -91,7 +92,7 @@ func (s *Set) fileOf(one listed, q question, isAwaited func() bool) namedFile {
 }
 
 // named returns a reason with the name of the mirror.
-func (f *namedFile) named(r progress.Reason) progress.Reason {
+func (f *namedFile) named(r holdup.Reason) holdup.Reason {
 	r.Mirror = f.name
 	return r
 }
@@ -132,9 +133,9 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 	case !one.Takes(path):
 		return f
 	case one.paused:
-		return notFollowing(progress.Reason{Kind: progress.Paused})
+		return notFollowing(holdup.Reason{Kind: holdup.Paused})
 	case !one.runs():
-		return notFollowing(progress.Fault("it does not run: " + cmp.Or(one.closed, one.stalled())))
+		return notFollowing(holdup.Fault("it does not run: " + cmp.Or(one.closed, one.stalled())))
 	default:
 		f.Progress, f.mirrored = one.Progress(path)
 	}
@@ -147,7 +148,7 @@ func (one *Mirror) file(path string, v record.Version, visible bool) (f fileStat
 // amend adds what Setup.Amend has said about the commands of the mirror.
 func (f *fileState) amend(s mirror.Status) {
 	if !f.Fault.IsZero() && !f.Kind.Holds() {
-		f.Fault = cmp.Or(progress.Fault(s.LastError), f.Fault)
+		f.Fault = cmp.Or(holdup.Fault(s.LastError), f.Fault)
 		if s.Reason.Held { // the follower has not failed with the file that waits now
 			f.Fault = s.Reason
 		}
@@ -163,7 +164,7 @@ func (f *fileState) amend(s mirror.Status) {
 }
 
 // notFollowing returns the state of any file of a mirror that does not run.
-func notFollowing(why progress.Reason) fileState {
+func notFollowing(why holdup.Reason) fileState {
 	return fileState{mirrored: true, Missing: true, Fault: why, Kind: progress.FaultMirror}
 }
 
@@ -176,7 +177,7 @@ func (one *Mirror) isDirectoryAt(path string) bool {
 // valueAtDirectory returns the state of a value that is the prefix of a directory. It can have no file, so only its delete passes.
 func valueAtDirectory() fileState {
 	f := fileState{mirrored: true}
-	f.Fault, f.Verdict.Result = progress.Fault(mirror.PrefixIsValue), progress.ResultPassed
+	f.Fault, f.Verdict.Result = holdup.Fault(mirror.PrefixIsValue), progress.ResultPassed
 	return f
 }
 
@@ -205,13 +206,13 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	const outOfDate = "its file is not up to date; syncagent status there says why"
 	switch {
 	case behind && one.template.AwaitsRepair(path, v): // no command sees it, whatever becomes of the texts that pass it
-		s.Fault, s.Kind, s.Next = progress.Fault(outOfDate), progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
+		s.Fault, s.Kind, s.Next = holdup.Fault(outOfDate), progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
-		s.Fault = progress.Reason{}
+		s.Fault = holdup.Reason{}
 	case !s.FaultOf.IsZero() && !one.Text().HasPlanned(path, used): // of the same text, before this value came
-		s.Fault = progress.Reason{}
+		s.Fault = holdup.Reason{}
 	case !s.Fault.IsZero() && !s.Kind.Holds(): // it may name values that the asking host may not read
-		s.Fault = progress.Fault(outOfDate)
+		s.Fault = holdup.Fault(outOfDate)
 	}
 	if s.Missing && !behind {
 		s = one.Text().WithRefusalOf(path, used, outOfDate, s)
@@ -237,13 +238,13 @@ func (one *Mirror) inText(path string) string {
 
 // stageOf returns how far a mirror is with the version in a question.
 func stageOf(f *namedFile, q question) fleet.MirrorProgress {
-	at := func(stage progress.Stage, fault progress.Reason) fleet.MirrorProgress {
+	at := func(stage progress.Stage, fault holdup.Reason) fleet.MirrorProgress {
 		return fleet.MirrorProgress{Mirrored: true, Stage: stage, Fault: fault, Scope: f.scope()}
 	}
-	fails := func(cause string) progress.Reason {
-		return f.named(progress.Reason{Kind: progress.Failed, Cause: cause})
+	fails := func(cause string) holdup.Reason {
+		return f.named(holdup.Reason{Kind: holdup.Failed, Cause: cause})
 	}
-	var none progress.Reason
+	var none holdup.Reason
 	there := f.Version.Compare(q.Version) >= 0
 	if !q.visible { // then no file must be there
 		there = f.Version.IsZero()
@@ -252,7 +253,7 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	there = there && !f.Missing && !takenBack
 	current := q.shown.Compare(q.Version) >= 0
 	// A change that waits for the end of a rollout goes on without anybody's help. But the rollout itself would wait for its own end.
-	passing := f.Fault.Kind == progress.WaitRollout && !q.rollouts
+	passing := f.Fault.Kind == holdup.WaitRollout && !q.rollouts
 	stuck := !there && q.concerns(f) && !passing
 	gate := f.gate.snapshot()
 	switch {
@@ -271,7 +272,7 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	case progress.ResultPassed:
 		return at(progress.StageTriggered, none)
 	case progress.ResultRefused:
-		return at(progress.StageMirrored, progress.Fault(f.Verdict.Why))
+		return at(progress.StageMirrored, holdup.Fault(f.Verdict.Why))
 	case progress.ResultUnjudged:
 		return at(progress.StageMirrored, fails(f.Verdict.Why))
 	default:
@@ -323,7 +324,7 @@ func (s *Set) targetsOf(list []progress.PathVersion) (targets []progress.PathVer
 // removes.
 func (s *Set) rolloutProgress(placed progress.PathVersion) fleet.MirrorProgress {
 	if s.o.Store.HasLeft(placed.Path) {
-		fault := progress.Fault("it took this change back when the policy did not allow it; begin another rollout")
+		fault := holdup.Fault("it took this change back when the policy did not allow it; begin another rollout")
 		return fleet.MirrorProgress{Mirrored: true, Stage: progress.StageStored, Fault: fault}
 	}
 	staged := placed.Path

@@ -12,7 +12,7 @@ import (
 
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
@@ -137,7 +137,7 @@ func (s *services) save() {
 }
 
 // serviceStopped is the error of a service that has ended.
-var serviceStopped = progress.Reason{Kind: progress.ServiceStopped}
+var serviceStopped = holdup.Reason{Kind: holdup.ServiceStopped}
 
 // ended notes that a process has ended. Its service may come back.
 func (s *services) ended(id string) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/sync/mirror"
 )
 
@@ -28,7 +28,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 		err = g.arrive(change, awaited, now)
 	}
 	if err != nil { // the store fails only when the agent shuts down
-		return decision{Why: progress.Reason{Kind: progress.WaitOther, Cause: err.Error()}, until: now.Add(wavesIdle)}, nil
+		return decision{Why: holdup.Reason{Kind: holdup.WaitOther, Cause: err.Error()}, until: now.Add(wavesIdle)}, nil
 	}
 	if len(pending) > 0 && change == "" { // all of it skips the waves. If nothing is pending, noteClaims ends the claim
 		g.claims.set(g.dir, claim{})
@@ -38,7 +38,7 @@ func (g *waveGate) decide(pending []mirror.Planned) (d decision, looked <-chan s
 	g.lookIfDue(change, awaited, now)
 	d = g.current.last
 	if d.Take && len(later) > 0 { // only a part has had its turn, and the next call asks about the rest
-		d.Turn, d.until = mirror.Turn{Why: progress.Reason{Kind: progress.WaitJustCome}}, now
+		d.Turn, d.until = mirror.Turn{Why: holdup.Reason{Kind: holdup.WaitJustCome}}, now
 	}
 	d.released = g.parts.releasedOf(pending, whole)
 	return d, g.looks.running
@@ -87,7 +87,7 @@ func (g *waveGate) arrive(change string, awaited []mirror.Planned, now time.Time
 		g.current.last = decision{Take: true, at: now}
 		return nil
 	}
-	g.current.last = decision{Why: progress.Reason{Kind: progress.WaitJustCome}, at: now}
+	g.current.last = decision{Why: holdup.Reason{Kind: holdup.WaitJustCome}, at: now}
 	g.replaceNews(news{topic: g.topic(awaited), change: awaited, at: now}) // hosts that wait behind this one must hear of it
 	g.claims.set(g.dir, claim{writes: writesOf(slices.Concat(awaited, skips))})
 	return nil

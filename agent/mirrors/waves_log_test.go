@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"syncagent/agent/staging"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -40,8 +40,8 @@ func TestGateLogsEachReasonOfAWaitOnce(t *testing.T) {
 		lookThrice()
 		close(o.CatchUp.done)
 		lookThrice()
-		for _, kind := range []progress.ReasonKind{progress.WaitStarting, progress.WaitPaused} {
-			if n := strings.Count(log.String(), progress.Reason{Kind: kind}.String()); n != 1 {
+		for _, kind := range []holdup.ReasonKind{holdup.WaitStarting, holdup.WaitPaused} {
+			if n := strings.Count(log.String(), holdup.Reason{Kind: kind}.String()); n != 1 {
 				t.Errorf("%q is logged %d times:\n%s", kind, n, &log)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -25,7 +26,7 @@ import (
 //	withOtherGates           the rest of a write waits in another mirror    WaitOtherMirror
 //	decision.withLock        the mirror lacks its restart lock              WaitLock
 //
-// Before the first look at a change, the reason is WaitJustCome. internal/progress/reason.go lists all kinds.
+// Before the first look at a change, the reason is WaitJustCome. internal/holdup/reason.go lists all kinds.
 //
 // Only one look of a gate runs at a time. So this code uses the gate's lookState and askedChange without a mutex.
 
@@ -58,7 +59,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 
 	v, passed := g.askOthers(ctx, now, change, awaited, skips)
 	if ctx.Err() != nil || !g.cannotAsk().IsZero() { // this host was stopped or paused meanwhile, so the silence of others means nothing
-		return decision{Why: progress.Reason{Kind: progress.WaitInterrupted}, at: now, until: now.Add(time.Second)}
+		return decision{Why: holdup.Reason{Kind: holdup.WaitInterrupted}, at: now, until: now.Add(time.Second)}
 	}
 	v = g.verdictWithLock(v, lock)
 	g.setNews(change, g.newsOf(v, awaited)) // for the hosts that wait behind this one
@@ -76,7 +77,7 @@ func (g *waveGate) look(ctx context.Context, change string, awaited, skips []mir
 	}
 	d = g.withOtherGates(d, v, slices.Concat(awaited, skips))
 	if d.Take && g.turnWasUnused { // other hosts have stopped counting this one, and may be released at this same moment
-		d.Turn = mirror.Turn{Why: progress.Reason{Kind: progress.WaitJustCome}}
+		d.Turn = mirror.Turn{Why: holdup.Reason{Kind: holdup.WaitJustCome}}
 	}
 	g.turnWasUnused = d.unused
 	d = d.withLock(lock)
@@ -189,8 +190,8 @@ func (g *waveGate) recordTaken(change []mirror.Planned, hosts int) {
 }
 
 // reason adds the name of the host, the step and the file to the reason of a verdict.
-func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) progress.Reason {
-	w := progress.Reason{Kind: v.Why.Kind, Cause: v.Why.Cause, Lost: v.Why.Lost}
+func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) holdup.Reason {
+	w := holdup.Reason{Kind: v.Why.Kind, Cause: v.Why.Cause, Lost: v.Why.Lost}
 	if v.Step > 0 {
 		w.Step, w.Steps, w.Paths = v.Step, g.Steps.Len(), len(awaited)
 		w.Path = cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)

@@ -13,7 +13,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -106,7 +106,7 @@ func TestG10_PassIsKeptWithoutItsPadding(t *testing.T) {
 func TestG14_NewsGoOnlyToAReaderOfTheWholeChange(t *testing.T) {
 	t.Parallel()
 	a := newAsked(t)
-	v := wave.Verdict{Held: true, Who: wave.ID{1}, Why: progress.Reason{Kind: progress.WaitStopped, Cause: "no"}, Step: 1, Obstacle: wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/old", Exposed: true}}
+	v := wave.Verdict{Held: true, Who: wave.ID{1}, Why: holdup.Reason{Kind: holdup.WaitStopped, Cause: "no"}, Step: 1, Obstacle: wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/old", Exposed: true}}
 	a.gate.news = news{topic: a.gate.topic(a.change), change: a.change, at: time.Now(), verdict: v, roll: []uint64{1, 2}}
 	follower, all := &apiv1.WaveFollower{Topic: a.gate.topic(a.change)}, func(string) bool { return true }
 	got := newsFrom(newsFor(follower, a.states(), all).message(follower), a.change)

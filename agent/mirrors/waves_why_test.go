@@ -6,6 +6,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -48,14 +49,14 @@ func TestG7_FollowerSharesOnlyTheOutputOfItsServiceWithItsReaders(t *testing.T) 
 }
 
 func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
-	stop := progress.ParseWaitV010("web2 stopped it: the check refused it (step 1 of 2, /app/a): secret")
+	stop := holdup.ParseWaitV010("web2 stopped it: the check refused it (step 1 of 2, /app/a): secret")
 	stopped := decision{Held: true, Why: stop}
 	held := state{
 		status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateSyncing)},
 		gate:   &gateState{last: stopped, queued: map[string]record.Version{"/app/a": {HLC: 1}}, aside: &gateState{}},
 	}
 	got := explain([]state{held}, []string{"/app/a"}, func(string) bool { return true }).GetReason()
-	if want := (progress.Reason{Kind: progress.WaitStopped, Host: "web2", Cause: "the check refused it"}); reasons.Of(got) != want {
+	if want := (holdup.Reason{Kind: holdup.WaitStopped, Host: "web2", Cause: "the check refused it"}); reasons.Of(got) != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

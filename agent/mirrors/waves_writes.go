@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -26,15 +27,15 @@ const claimKept = time.Minute
 const heldLook = wave.AskHeld + wavesAsked
 
 // heldByAbsent is the reason of a held claim that is not repeated any more.
-var heldByAbsent = progress.Reason{Kind: progress.WaitOtherMirrorDown}
+var heldByAbsent = holdup.Reason{Kind: holdup.WaitOtherMirrorDown}
 
 // claim is what one gate holds back by its own decision.
 type claim struct {
 	writes writeSet
-	ready  bool            // its waves would let them through
-	held   progress.Reason // why it will not, without names of files; zero: it waits or is ready
-	by     wave.Blocker    // with held: see suspendedValue.By
-	asked  time.Time       // when the look began that made it wait for another host; zero: it waits for none
+	ready  bool          // its waves would let them through
+	held   holdup.Reason // why it will not, without names of files; zero: it waits or is ready
+	by     wave.Blocker  // with held: see suspendedValue.By
+	asked  time.Time     // when the look began that made it wait for another host; zero: it waits for none
 	at     time.Time
 
 	// retries says that commands of the mirror have refused the writes, and that it tries them again with a repair: see waves_retries.go.
@@ -258,7 +259,7 @@ func (g *waveGate) noteClaims(s *state, refuses bool) {
 		lacks = slices.Concat(lacks, s.refused)
 	}
 	if len(lacks) > 0 {
-		why := progress.Reason{Kind: progress.WaitOtherMirrorFailed}
+		why := holdup.Reason{Kind: holdup.WaitOtherMirrorFailed}
 		g.claims.set(g.dir+refusalSuffix, claim{writes: writesOf(lacks), held: why, retries: len(s.unrendered) == 0})
 	}
 	if !s.runs() || s.word() == mirror.StateStarting {
@@ -294,7 +295,7 @@ func (g *waveGate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.P
 		own.stoppedBy, own.unused = other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
 	case v.Take && (v.Step > 1 || !other.held.IsZero() || outdated):
-		own.Turn = mirror.Turn{Why: progress.Reason{Kind: progress.WaitOtherMirror}}
+		own.Turn = mirror.Turn{Why: holdup.Reason{Kind: holdup.WaitOtherMirror}}
 	}
 	return own
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/sync/wave"
 )
 
@@ -22,7 +22,7 @@ func TestG14_FirstTurnOfAKeyWaitsForOneMoreLookAtItsSite(t *testing.T) {
 		if takesKey() {
 			t.Errorf("%s: the key goes live by what the site's gate knew before its turn", name)
 		}
-		site.withOtherGates(decision{at: time.Now().Add(time.Second), Why: progress.Fault(name)}, next, a.change)
+		site.withOtherGates(decision{at: time.Now().Add(time.Second), Why: holdup.Fault(name)}, next, a.change)
 		if takesKey() == next.Held {
 			t.Errorf("%s: after the next look the key goes live: %t", name, next.Held)
 		}

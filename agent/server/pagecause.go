@@ -6,7 +6,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // causeTexts are for every viewer. They name no path, and reveal no more than the hint for the cause, which is public.
@@ -51,7 +51,7 @@ func alarmText(a *apiv1.Alarm) (text, detail string) {
 		return kind.Means, kind.Detail
 	}
 	text = message
-	if r := reasons.Of(a.GetReason()); r.Kind == progress.Failed || r.Held {
+	if r := reasons.Of(a.GetReason()); r.Kind == holdup.Failed || r.Held {
 		text = r.String()
 	}
 	if text != message {

@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 )
@@ -163,7 +163,7 @@ func amend(s *mirror.Status, output *lastOutput) {
 		s.Omitted = oneLine(err)
 	}
 	if s.State == mirror.StateIncomplete && r.Refusal != "" {
-		s.LastError, s.Reason = r.Refusal, progress.Reason{}
+		s.LastError, s.Reason = r.Refusal, holdup.Reason{}
 	}
 	output.amend(s, r.Refusal)
 	s.OnlyChecked = r.Refusal != "" && r.Checked

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 const (
@@ -135,11 +135,11 @@ func (g *gate) awaited() *waitError {
 }
 
 // Wait implements restartlock.User.
-func (g *gate) Wait() progress.Reason {
+func (g *gate) Wait() holdup.Reason {
 	if waits := g.awaited(); waits != nil {
 		return waits.reason()
 	}
-	return progress.Reason{}
+	return holdup.Reason{}
 }
 
 // Skip implements restartlock.User. It holds for one trial, with its undoing.

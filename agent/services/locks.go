@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/restartlock"
 	"syncagent/sync/template"
@@ -25,9 +26,9 @@ import (
 
 // waitError says that a trial cannot begin yet. Nothing has changed, and nothing is refused.
 type waitError struct {
-	Locks  []string        `json:"locks"` // all that the trial needs
-	Reason progress.Reason `json:"reason,omitzero"`
-	Why    string          `json:"why"` // Reason as a follower of 0.10.0 writes and reads it
+	Locks  []string      `json:"locks"` // all that the trial needs
+	Reason holdup.Reason `json:"reason,omitzero"`
+	Why    string        `json:"why"` // Reason as a follower of 0.10.0 writes and reads it
 	// Blocked is the one of Locks that another host has or blocks. The trial keeps no other lock until it has that one.
 	Blocked string `json:"blocked,omitempty"`
 }

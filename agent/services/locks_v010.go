@@ -2,12 +2,12 @@
 
 package services
 
-import "syncagent/internal/progress"
+import "syncagent/internal/holdup"
 
 // reason returns Reason, also from a report that a follower of 0.10.0 has written.
-func (e *waitError) reason() progress.Reason {
+func (e *waitError) reason() holdup.Reason {
 	if e.Reason.IsZero() {
-		return progress.ParseWaitV010(e.Why)
+		return holdup.ParseWaitV010(e.Why)
 	}
 	return e.Reason
 }

@@ -1,12 +1,13 @@
 // Package progress describes how far a host is with a version of a path: stored, mirrored, or seen by its triggers. It also has the
-// verdict of a mirror on a change (verdict.go), and the reasons why a change waits (reason.go). The API, the mirrors and the network share
-// these types. The package does no I/O, and nothing in it blocks.
+// verdict of a mirror on a change (verdict.go). The API, the mirrors and the network share these types.
+// The package does no I/O, and nothing in it blocks.
 package progress
 
 import (
 	"slices"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 )
 
@@ -36,8 +37,8 @@ type Reached struct {
 
 // Progress says how far a host is with a list of versions.
 type Progress struct {
-	Of    []Reached // in the order of the list
-	Fault Reason    // why one of them is stuck, such as a trigger that failed; zero if none is
+	Of    []Reached     // in the order of the list
+	Fault holdup.Reason // why one of them is stuck, such as a trigger that failed; zero if none is
 }
 
 // Done reports whether all versions have reached the stage. A path that no mirror holds only needs to be stored.

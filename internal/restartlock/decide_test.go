@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 )
 
@@ -91,11 +91,11 @@ func TestExplainNamesHostTimeAndRemedy(t *testing.T) {
 func TestNarrowLeavesHostAndCauseButNoPath(t *testing.T) {
 	const prefix, more = "/locks/hidden", "; `syncagent status` on the waiting host shows more"
 	marked := Blocker{Host{Name: "web2", Doubt: Marked, Mark: prefix + "/web2/hidden mark"}, Doubtful}.Explain(prefix)
-	for why, want := range map[progress.Reason]string{
+	for why, want := range map[holdup.Reason]string{
 		marked:         "web2 blocks a restart lock: it has been marked as down since 0001-01-01T00:00:00Z" + more,
 		Asking(prefix): "this host asks for a restart lock: the other hosts have yet to answer" + more,
 		Hindered(prefix, "it has no rules", "add "+prefix+" read"): "this host cannot take a restart lock: it has no rules" + more,
-		{Kind: progress.WaitLock}:                                  "it waits for a restart lock",
+		{Kind: holdup.WaitLock}: "it waits for a restart lock",
 	} {
 		got := why.Narrow(func(string) bool { return false })
 		if got.String() != want || got.V010() != want || got.Lock+got.Remedy != "" {

@@ -3,19 +3,19 @@ package restartlock
 import (
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/text/shell"
 )
 
 // This file makes the reasons of a wait for a lock. Their causes name no path, since a reader that may not read the lock gets those, too.
 
 // Explain says which host blocks a lock, since when, and what ends the wait. It returns no reason for no blocker.
-func (b Blocker) Explain(prefix string) progress.Reason {
+func (b Blocker) Explain(prefix string) holdup.Reason {
 	if b.Cause == NoCause {
-		return progress.Reason{}
+		return holdup.Reason{}
 	}
 	cause, remedy := b.causeAndRemedy(prefix)
-	return progress.Reason{Kind: progress.LockBlocked, Host: b.Host.Name, Lock: prefix, Cause: cause, Remedy: remedy}
+	return holdup.Reason{Kind: holdup.LockBlocked, Host: b.Host.Name, Lock: prefix, Cause: cause, Remedy: remedy}
 }
 
 func (b Blocker) causeAndRemedy(prefix string) (cause, remedy string) {
@@ -56,13 +56,13 @@ func (b Blocker) causeAndRemedy(prefix string) (cause, remedy string) {
 }
 
 // Hindered is the reason of a wait whose cause lies on this host. The cause must name no path. The detail may, and may be empty.
-func Hindered(prefix, cause, detail string) progress.Reason {
-	return progress.Reason{Kind: progress.LockHindered, Lock: prefix, Cause: cause, Remedy: detail}
+func Hindered(prefix, cause, detail string) holdup.Reason {
+	return holdup.Reason{Kind: holdup.LockHindered, Lock: prefix, Cause: cause, Remedy: detail}
 }
 
 // Asking is the reason of a wait while nothing is known to stand in the way.
-func Asking(prefix string) progress.Reason {
-	return progress.Reason{Kind: progress.LockAsking, Lock: prefix, Cause: "the other hosts have yet to answer"}
+func Asking(prefix string) holdup.Reason {
+	return holdup.Reason{Kind: holdup.LockAsking, Lock: prefix, Cause: "the other hosts have yet to answer"}
 }
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,6 +1,6 @@
 package restartlock
 
-import "syncagent/internal/progress"
+import "syncagent/internal/holdup"
 
 // User takes locks for the changes of one mirror. None of its methods blocks, and all are safe for concurrent use.
 type User interface {
@@ -11,7 +11,7 @@ type User interface {
 	// MayRun reports whether a command may start now, and asks for its locks otherwise. It is called again until it may.
 	MayRun() bool
 	// Wait says why the mirror waits for a lock; zero: it does not.
-	Wait() progress.Reason
+	Wait() holdup.Reason
 	// Skip lets the next run start without the lock, because an operator has said so.
 	Skip()
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -50,7 +50,7 @@ func (b *board) view(read func(Status)) {
 	}
 	s.Probing = b.probing.Load()
 	if s.Probing {
-		s.Notes = append(s.Notes, progress.ProbeRuns)
+		s.Notes = append(s.Notes, holdup.ProbeRuns)
 	}
 	read(s)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/layout"
@@ -229,7 +230,7 @@ func (d *delayer) addFaults(faults map[string]pathFault) {
 	}
 	for _, p := range d.stepper.Standing().Delayed {
 		if _, other := faults[p]; !other {
-			faults[p] = pathFault{progress.Fault(whyNoRoom), d.desired.Files[p].Version, progress.FaultNoRoom}
+			faults[p] = pathFault{holdup.Fault(whyNoRoom), d.desired.Files[p].Version, progress.FaultNoRoom}
 		}
 	}
 }

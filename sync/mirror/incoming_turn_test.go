@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/trigger"
@@ -60,7 +61,7 @@ func TestChangeNeedsANewTurnAfterWaitingForRoom(t *testing.T) {
 				b.after(time.Second, "held 1.js=x page=1 token=1")
 				b.source.expect(Incoming{Path: "/p/2.js", Version: record.Version{HLC: 1}})
 				b.after(10*time.Second, "syncing 1.js=x page=1 token=1")
-				b.decide(Turn{Held: true, Why: progress.Reason{Kind: progress.WaitOther, Cause: "web2 has refused it meanwhile"}})
+				b.decide(Turn{Held: true, Why: holdup.Reason{Kind: holdup.WaitOther, Cause: "web2 has refused it meanwhile"}})
 				b.after(time.Second, "held 1.js=x page=1 token=1")
 			})
 		})
@@ -116,7 +117,7 @@ func TestSuccessorCanBeRefused(t *testing.T) {
 func TestSuccessorPassesAStoppedChangeThatLacksRoom(t *testing.T) {
 	behindClosedGate(t, func(b *deployBench) {
 		b.deploy(Incoming{NoRoom: true})
-		b.decide(Turn{Held: true, Why: progress.Reason{Kind: progress.WaitOther, Cause: "web2 has refused it"}})
+		b.decide(Turn{Held: true, Why: holdup.Reason{Kind: holdup.WaitOther, Cause: "web2 has refused it"}})
 		b.after(0, "held 1.js=x page=1 token=1")
 		b.src.write(token("2", time.Hour))
 		b.after(0, "held 1.js=x page=1 token=1")

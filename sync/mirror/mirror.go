@@ -11,7 +11,7 @@ import (
 
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/filter"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror/internal/fsys"
@@ -141,9 +141,9 @@ type Status struct {
 	Probing     bool      // the probe runs; Notes say so, too
 
 	// Reason has the fields of the main problem in LastError; it may be zero.
-	Reason progress.Reason
+	Reason holdup.Reason
 	// Waits says why a change waits for other hosts, none of which has stopped it; zero: none waits.
-	Waits progress.Reason
+	Waits holdup.Reason
 
 	// SharedOutput is the part of LastOutput that hosts may see if they may read SharedScope. Only a caller can know and set that.
 	SharedOutput, SharedScope string
@@ -292,9 +292,9 @@ func (m *Mirror) setError(err error) (state State, changed bool) {
 	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EACCES):
 		why = alarmcode.CauseDenied
 	}
-	var reason progress.Reason
+	var reason holdup.Reason
 	if halt, is := errors.AsType[*rootdir.HaltError](err); is {
-		reason = progress.Fault(halt.Reason)
+		reason = holdup.Fault(halt.Reason)
 	}
 	m.board.set(func(s *Status) {
 		changed = s.State != state || s.LastError != err.Error()

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/sync/trigger"
 )
@@ -107,7 +107,7 @@ func TestReturnToTheBytesOfTheFileIsARenewal(t *testing.T) {
 // stopWithBackends has the mirror stop a bad site, by its own commands or because of another host.
 func (g *guardedBench) stopWithBackends() {
 	g.stopBadSite(backend("one", "1"))
-	decideWaiting(g.m, Turn{Held: true, Why: progress.Reason{Kind: progress.WaitStopped, Host: "h1", Cause: "no"}, Culprit: "/p/site"})
+	decideWaiting(g.m, Turn{Held: true, Why: holdup.Reason{Kind: holdup.WaitStopped, Host: "h1", Cause: "no"}, Culprit: "/p/site"})
 	eventually(g.t, "the stop is reported", func() bool { s := g.m.Status().State; return s == StateHeld || s == StateIncomplete })
 }
 
@@ -117,7 +117,7 @@ func (g *guardedBench) awaitAside(state string, done func() bool) {
 	eventually(g.t, "the files are "+state, func() bool {
 		waiting, turn := g.m.Snapshot().Aside(), Turn{Take: true}
 		if slices.ContainsFunc(waiting, func(p Planned) bool { return p.Path == "/p/wrong" }) {
-			turn = Turn{Held: true, Why: progress.Reason{Kind: progress.WaitStopped, Host: "h1", Cause: "no"}, Culprit: "/p/wrong"}
+			turn = Turn{Held: true, Why: holdup.Reason{Kind: holdup.WaitStopped, Host: "h1", Cause: "no"}, Culprit: "/p/wrong"}
 		}
 		g.m.Decide(Decision{Aside: Ruling{About: waiting, Turn: turn}})
 		return stateOf(g.dir) == state && (done == nil || done())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
@@ -119,7 +120,7 @@ func (s *session) pathFaults() map[string]pathFault {
 	faults := make(map[string]pathFault, len(reasons)+len(found.held))
 	for p := range s.board.keptEdits() {
 		b, _ := s.j.Base(p)
-		faults[p] = pathFault{reason: progress.Fault(whyEditStays), version: b.Version}
+		faults[p] = pathFault{reason: holdup.Fault(whyEditStays), version: b.Version}
 	}
 	for p, why := range reasons {
 		if _, drifted := found.drifted[p]; !drifted {
@@ -132,11 +133,11 @@ func (s *session) pathFaults() map[string]pathFault {
 		}
 	}
 	for p, why := range found.retained {
-		faults[p] = pathFault{reason: progress.Fault(why)}
+		faults[p] = pathFault{reason: holdup.Fault(why)}
 	}
 	for p := range found.held {
 		const why = "its removal is held, as the mirror would lose all or too many of its files"
-		faults[p] = pathFault{reason: progress.Fault(why), kind: progress.FaultRemoval}
+		faults[p] = pathFault{reason: holdup.Fault(why), kind: progress.FaultRemoval}
 	}
 	for p := range now.Pending.Waiting() {
 		if now.Pending.Decision.Held {
@@ -148,27 +149,27 @@ func (s *session) pathFaults() map[string]pathFault {
 }
 
 // reasonOf returns the fields of the text that the stepper has recorded for a path.
-func (s *session) reasonOf(path, why string) progress.Reason {
+func (s *session) reasonOf(path, why string) holdup.Reason {
 	aside := s.gate.SetAside()[s.desired.Absolute(path)].WhyHeld().HeldBack()
-	for _, held := range []progress.Reason{s.stepper.Held(), aside} {
+	for _, held := range []holdup.Reason{s.stepper.Held(), aside} {
 		if why == held.String() {
 			return held
 		}
 	}
-	return progress.Fault(why)
+	return holdup.Fault(why)
 }
 
 // mainProblem returns the fields of the first problem that result names.
-func (s *session) mainProblem(reasons map[string]string) progress.Reason {
+func (s *session) mainProblem(reasons map[string]string) holdup.Reason {
 	found := s.todo.found()
 	if len(found.held) > 0 {
-		return progress.Fault(fmt.Sprintf("%v: %d", ErrHeld, len(found.held)))
+		return holdup.Fault(fmt.Sprintf("%v: %d", ErrHeld, len(found.held)))
 	}
 	if len(found.retained) > 0 {
 		reasons = found.retained
 	}
 	if len(reasons) == 0 {
-		return progress.Reason{}
+		return holdup.Reason{}
 	}
 	first := slices.Min(slices.Collect(maps.Keys(reasons)))
 	problem := s.reasonOf(first, reasons[first])
@@ -251,9 +252,9 @@ func (s *session) report(void string) {
 				s.o.Log.Warn("mirror", "dir", s.o.Dir, "note", n)
 			}
 		}
-		st.Notes, st.Waits = notes, progress.Reason{}
+		st.Notes, st.Waits = notes, holdup.Reason{}
 		if waiting > 0 && !turn.Held {
-			st.Waits = cmp.Or(turn.Why, progress.Reason{Kind: progress.WaitJustCome})
+			st.Waits = cmp.Or(turn.Why, holdup.Reason{Kind: holdup.WaitJustCome})
 			st.Notes = append(st.Notes, WaitsForTurn+st.Waits.String())
 		}
 		if delay == step.BriefDelay {
@@ -268,9 +269,9 @@ func (s *session) report(void string) {
 }
 
 // prepend puts a problem before an error. The reason of that error is then no longer the main one, unless it says that a change is held.
-func prepend(problem, why string, reason progress.Reason) (string, progress.Reason) {
+func prepend(problem, why string, reason holdup.Reason) (string, holdup.Reason) {
 	if !reason.Held {
-		reason = progress.Reason{}
+		reason = holdup.Reason{}
 	}
 	return strings.TrimSuffix(problem+"; "+why, "; "), reason
 }
@@ -390,7 +391,7 @@ type Progress struct {
 	// Due names the triggers of which no run has seen the path's last change.
 	Due []string
 	// Fault says why the file cannot be as wanted; zero: no reason is known.
-	Fault progress.Reason
+	Fault holdup.Reason
 	// FaultOf is the version that Fault concerns; zero: any.
 	FaultOf record.Version
 	// Kind is that of Fault.
@@ -409,7 +410,7 @@ type Progress struct {
 
 // pathFault says why a path is not as wanted, and in which version.
 type pathFault struct {
-	reason  progress.Reason
+	reason  holdup.Reason
 	version record.Version
 	kind    progress.FaultKind
 }
@@ -436,9 +437,9 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	switch {
 	case !p.Fault.IsZero():
 	case layout.CheckName(rel) != "":
-		p.Fault = progress.Fault(layout.CheckName(rel))
+		p.Fault = holdup.Fault(layout.CheckName(rel))
 	case state == StateHalted, state == StateFailing:
-		p.Fault, p.Kind = progress.Fault("the mirror is "+string(state)), progress.FaultMirror
+		p.Fault, p.Kind = holdup.Fault("the mirror is "+string(state)), progress.FaultMirror
 	}
 	if j == nil {
 		return p, true
@@ -463,7 +464,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 		p.MadeOf = m.valuesIn(b.MadeOf)
 	}
 	p.Missing = state == StateHalted || !m.inPlace(j, rel)
-	if p.Fault == progress.Fault(whyEditStays) && p.FaultOf == p.Version { // that is no verdict on the version, which must not stop on other hosts
+	if p.Fault == holdup.Fault(whyEditStays) && p.FaultOf == p.Version { // that is no verdict on the version, which must not stop on other hosts
 		p.Missing = true
 		p.Next = progress.Verdict{Result: progress.ResultUnjudged}
 	}
@@ -473,7 +474,7 @@ func (m *Mirror) Progress(path string) (p Progress, mirrored bool) {
 	if p.Fault.IsZero() && j.Summary().Header.ID != "" && !m.marked() {
 		p.Missing = true
 		if m.continuation(j) == halts { // else it comes back by itself
-			p.Fault, p.Kind = progress.Fault("the directory of the mirror is gone, or was emptied or replaced"), progress.FaultMirror
+			p.Fault, p.Kind = holdup.Fault("the directory of the mirror is gone, or was emptied or replaced"), progress.FaultMirror
 		}
 	}
 	return p, true
@@ -488,11 +489,11 @@ func (m *Mirror) withAside(path string, p Progress) Progress {
 	p.Aside, p.FaultOf, p.Kind, p.Next = true, a.Planned.Version, progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	switch {
 	case a.Held != "": // its text may name other paths
-		p.Fault, p.Kind = progress.Reason{Kind: progress.WaitStoppedAside, Held: true}, progress.FaultHeld
+		p.Fault, p.Kind = holdup.Reason{Kind: holdup.WaitStoppedAside, Held: true}, progress.FaultHeld
 	case a.Refusal.Why != "":
-		p.Fault, p.Next = progress.Fault(a.Refusal.Why), a.Refusal.Verdict()
+		p.Fault, p.Next = holdup.Fault(a.Refusal.Why), a.Refusal.Verdict()
 	case m.kind.composer != nil:
-		p.Fault = progress.Reason{}
+		p.Fault = holdup.Reason{}
 	}
 	return p
 }

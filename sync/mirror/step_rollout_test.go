@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 )
 
@@ -61,7 +61,7 @@ func TestG14_RolloutDoesNotLetTheStoppedVersionThrough(t *testing.T) {
 	g := newGuardedBench(t, "waves", "rollback")
 	g.stopBadSite()
 	g.src.begin(put("/p/site", "better"))
-	decideWaiting(g.m, Turn{Why: progress.Reason{Kind: progress.WaitOther, Cause: "the mirror looks again before its watch has reported anything"}})
+	decideWaiting(g.m, Turn{Why: holdup.Reason{Kind: holdup.WaitOther, Cause: "the mirror looks again before its watch has reported anything"}})
 	eventually(t, "the command runs", func() bool { return len(g.runs()) > 1 })
 	if strings.Contains(strings.Join(g.runs(), " "), "bad") {
 		t.Errorf("the command saw %q", g.runs())

@@ -3,6 +3,7 @@ package mirror
 import (
 	"slices"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -74,7 +75,7 @@ func (t Text) WithVerdictOn(path string, p Progress) Progress {
 // every text with other backends. Why is the fault to report.
 func (t Text) WithRefusalOf(path string, v record.Version, why string, p Progress) Progress {
 	if r, refused := t.m.gate.RefusalOf(path, v); refused && p.Fault.IsZero() {
-		p.Fault, p.Kind, p.Next = progress.Fault(why), progress.FaultLocal, verdictOnAbsent(r.Verdict())
+		p.Fault, p.Kind, p.Next = holdup.Fault(why), progress.FaultLocal, verdictOnAbsent(r.Verdict())
 	}
 	return p
 }

@@ -3,7 +3,7 @@ package mirror
 import (
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/step"
@@ -35,9 +35,9 @@ type Ruling struct {
 // Turn says what to do about the change that waits, see Options.Waves.
 type Turn struct {
 	Take    bool
-	Held    bool            // nothing changes by waiting alone: the state is StateHeld
-	Why     progress.Reason // zero with Take
-	Culprit string          // with Held: a path of the write that was refused; empty: not known
+	Held    bool          // nothing changes by waiting alone: the state is StateHeld
+	Why     holdup.Reason // zero with Take
+	Culprit string        // with Held: a path of the write that was refused; empty: not known
 }
 
 // Decide tells the mirror what to do about the changes that wait. It does not block.

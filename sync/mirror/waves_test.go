@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // text returns what is in a file; empty: there is none.
@@ -28,7 +28,7 @@ func TestChangeWaitsForItsTurn(t *testing.T) {
 		eventually(t, "the change waits", func() bool { return len(m.Snapshot().Waiting()) == 3 })
 		b.src.write(put("/p/a", "3"))
 		eventually(t, "the status says for whom", func() bool {
-			decideWaiting(m, Turn{Why: progress.Reason{Kind: progress.WaitTrying, Host: "web1"}})
+			decideWaiting(m, Turn{Why: holdup.Reason{Kind: holdup.WaitTrying, Host: "web1"}})
 			s := m.Status()
 			return s.State == StateSyncing && len(s.Notes) == 1 && strings.HasSuffix(s.Notes[0], "web1 is testing the change")
 		})
@@ -70,7 +70,7 @@ func TestChangeIsHeldBackUntilSomebodyTakesIt(t *testing.T) {
 	m := b.run()
 	eventually(t, "filled", func() bool { return b.text("a") == "1" })
 	b.src.write(put("/p/a", "2"))
-	stop := progress.Reason{Kind: progress.WaitStopped, Host: "web1", Cause: "no"}
+	stop := holdup.Reason{Kind: holdup.WaitStopped, Host: "web1", Cause: "no"}
 	eventually(t, "it is held back", func() bool {
 		decideWaiting(m, Turn{Held: true, Why: stop})
 		p, _ := m.Progress("/p/a")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 )
 
@@ -78,10 +79,10 @@ func (o Blocker) blames() bool { return o.Refused || o.Earlier }
 // Verdict is what to do about a change.
 type Verdict struct {
 	Take  bool
-	Held  bool            // nothing changes by waiting alone
-	Again time.Duration   // after which to look again
-	Who   ID              // whom it waits for, or who stopped it; zero: nobody in particular
-	Why   progress.Reason // without the name of that host and the step; zero with Take
+	Held  bool          // nothing changes by waiting alone
+	Again time.Duration // after which to look again
+	Who   ID            // whom it waits for, or who stopped it; zero: nobody in particular
+	Why   holdup.Reason // without the name of that host and the step; zero with Take
 
 	Obstacle Blocker // what others should know of Who
 	Step     int     // that the change is in, from 1; 0: not known yet

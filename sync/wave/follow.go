@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 )
 
@@ -244,7 +245,7 @@ func (t *Turn) mayForget(now time.Time, ask func([]ID) map[ID]Answer, own, other
 func (t *Turn) withoutNews(now time.Time, own Blocker, again time.Duration) Verdict {
 	v := t.last
 	if v.Step == 0 {
-		v = Verdict{Why: progress.Reason{Kind: progress.WaitJustCome}}
+		v = Verdict{Why: holdup.Reason{Kind: holdup.WaitJustCome}}
 	}
 	if h := t.hosts[own.Host]; h != nil {
 		own.Silent = min(now.Sub(h.seen), giveUpAfter)

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // follower is the host 50 of 100. It is connected only to its guide, the host 40. All others wait, unless answers says otherwise.
@@ -176,7 +176,7 @@ func TestFirstHostOfALargeNetworkAsksEachMemberOnce(t *testing.T) {
 
 func TestFollowersHearAtOnceOfAllButTheNextHostInTheWay(t *testing.T) {
 	t.Parallel()
-	old := Verdict{Step: 2, Who: ID{2}, Why: progress.Reason{Kind: progress.WaitTrying}, Obstacle: Blocker{Host: ID{2}}}
+	old := Verdict{Step: 2, Who: ID{2}, Why: holdup.Reason{Kind: holdup.WaitTrying}, Obstacle: Blocker{Host: ID{2}}}
 	for name, change := range map[string]func(*Verdict){
 		"": func(v *Verdict) {
 			v.Who, v.Obstacle, v.Again = ID{3}, Blocker{Host: ID{3}, Silent: time.Second}, time.Second

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 const (
@@ -133,30 +133,30 @@ func (t *tally) decide(steps Steps, hold time.Duration) Verdict {
 func (t *tally) verdict(room bool, hold time.Duration) Verdict {
 	switch {
 	case t.refused*many > t.healthy:
-		why := progress.Reason{Kind: progress.WaitStopped, Cause: t.refusal.fault}
+		why := holdup.Reason{Kind: holdup.WaitStopped, Cause: t.refusal.fault}
 		return Verdict{Held: true, Again: AskHeld, Who: t.refusal.id, Why: why}
 	case (room || t.have == 0) && len(t.lost) > max(1, t.healthy):
 		return t.tooManyLost()
 	case room:
 		return Verdict{Take: true}
 	case t.trying != nil && t.trying.kind == Tries:
-		return Verdict{Again: askTrying(t.trying.since), Who: t.trying.id, Why: progress.Reason{Kind: progress.WaitTrying}}
+		return Verdict{Again: askTrying(t.trying.since), Who: t.trying.id, Why: holdup.Reason{Kind: holdup.WaitTrying}}
 	case t.trying != nil:
-		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: progress.Reason{Kind: progress.WaitSoaking}}
+		return Verdict{Again: min(max(hold-t.trying.since, time.Second/4), askAll), Who: t.trying.id, Why: holdup.Reason{Kind: holdup.WaitSoaking}}
 	case t.absent != nil:
-		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: progress.Reason{Kind: progress.WaitAbsent}}
+		return Verdict{Again: 5 * time.Second, Who: t.absent.id, Why: holdup.Reason{Kind: holdup.WaitAbsent}}
 	case t.next != nil:
-		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: progress.Reason{Kind: progress.WaitNext}}
+		return Verdict{Again: 2 * time.Second, Who: t.next.id, Why: holdup.Reason{Kind: holdup.WaitNext}}
 	}
-	return Verdict{Again: 5 * time.Second, Why: progress.Reason{Kind: progress.WaitOthers}}
+	return Verdict{Again: 5 * time.Second, Why: holdup.Reason{Kind: holdup.WaitOthers}}
 }
 
 // tooManyLost is the verdict if no further host may take the place of a lost one. It names one that has given a reason, if there is any.
 func (t *tally) tooManyLost() Verdict {
-	h, why := t.lost[len(t.lost)-1], progress.Reason{Kind: progress.WaitLost}
+	h, why := t.lost[len(t.lost)-1], holdup.Reason{Kind: holdup.WaitLost}
 	for _, other := range t.lost {
 		if other.fault != "" {
-			h, why = other, progress.Reason{Kind: progress.WaitStopped, Cause: other.fault}
+			h, why = other, holdup.Reason{Kind: holdup.WaitStopped, Cause: other.fault}
 		}
 	}
 	why.Lost = len(t.lost)

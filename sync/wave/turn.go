@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 )
 
@@ -189,7 +190,7 @@ func (t *Turn) judge(now time.Time, ask func([]ID) map[ID]Answer) Verdict {
 		v = t.walk(now, ask, true)
 	}
 	if waited := now.Sub(t.since); v.Take && waited < settle {
-		v = Verdict{Again: settle - waited, Why: progress.Reason{Kind: progress.WaitJustCome}}
+		v = Verdict{Again: settle - waited, Why: holdup.Reason{Kind: holdup.WaitJustCome}}
 	}
 	if v.Who != t.last.Who || v.Why != t.last.Why {
 		t.unused = now

@@ -14,7 +14,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // call sends a request to a handler. Either end may be of 0.10.0, which has no interceptor.
@@ -41,15 +41,15 @@ func call[Request, Answer any](t *testing.T, oldCaller, oldAgent bool, handle fu
 }
 
 var (
-	soaking = progress.Reason{Kind: progress.WaitSoaking, Host: "web1", Step: 1, Steps: 2, Path: "/a"}
-	stop    = progress.Reason{Kind: progress.WaitStopped, Held: true, Host: "web1", Cause: "no", Step: 1, Steps: 2, Path: "/a"}
+	soaking = holdup.Reason{Kind: holdup.WaitSoaking, Host: "web1", Step: 1, Steps: 2, Path: "/a"}
+	stop    = holdup.Reason{Kind: holdup.WaitStopped, Held: true, Host: "web1", Cause: "no", Step: 1, Steps: 2, Path: "/a"}
 	ends    = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 )
 
 func presentMirror() *apiv1.Mirror {
 	return &apiv1.Mirror{
 		LastError: "x; " + stop.String(), Reason: Message(stop), Waits: soaking.String(), WaitReason: Message(soaking),
-		Notes: []string{"a change waits for its turn: " + soaking.String(), progress.ProbeRuns}, Probing: true,
+		Notes: []string{"a change waits for its turn: " + soaking.String(), holdup.ProbeRuns}, Probing: true,
 	}
 }
 
@@ -141,7 +141,7 @@ func TestOldAgentRefusesOnlyTheFirstReportWithFields(t *testing.T) {
 }
 
 func TestG7_OldHostFindsTheLockInATextThatWasCutOff(t *testing.T) {
-	lock := progress.Reason{Kind: progress.LockBlocked, Host: "db1", Lock: "/hush", Cause: "it has held it", Remedy: "wait"}
+	lock := holdup.Reason{Kind: holdup.LockBlocked, Host: "db1", Lock: "/hush", Cause: "it has held it", Remedy: "wait"}
 	a := &apiv1.Alarm{Message: "other words about /hush...", Reason: Message(lock)}
 	ToV010(a)
 	if !strings.HasPrefix(a.GetMessage(), "db1 blocks the restart lock /hush: ") {

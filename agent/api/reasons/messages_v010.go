@@ -9,7 +9,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/text/lazyregexp"
 )
 
@@ -59,17 +59,17 @@ type place struct {
 	whole  bool      // text has nothing else
 	quotes []*string // other texts that may have the words
 
-	parse           func(string) progress.Reason
-	words, oldWords func(progress.Reason) string
+	parse           func(string) holdup.Reason
+	words, oldWords func(holdup.Reason) string
 }
 
 // within returns the place of a reason whose words are a part of a text.
-func within(reason **apiv1.Reason, text *string, parse func(string) progress.Reason) place {
-	return place{reason: reason, text: text, parse: parse, words: progress.Reason.String, oldWords: progress.Reason.V010}
+func within(reason **apiv1.Reason, text *string, parse func(string) holdup.Reason) place {
+	return place{reason: reason, text: text, parse: parse, words: holdup.Reason.String, oldWords: holdup.Reason.V010}
 }
 
 // beside returns the place of a reason whose words are all of a text.
-func beside(reason **apiv1.Reason, text *string, parse func(string) progress.Reason, quotes ...*string) place {
+func beside(reason **apiv1.Reason, text *string, parse func(string) holdup.Reason, quotes ...*string) place {
 	p := within(reason, text, parse)
 	p.whole, p.quotes = true, quotes
 	return p
@@ -77,8 +77,8 @@ func beside(reason **apiv1.Reason, text *string, parse func(string) progress.Rea
 
 // waiting is beside for the answer of a host that is asked why it waits.
 func waiting(reason **apiv1.Reason, text *string, quotes ...*string) place {
-	p := beside(reason, text, progress.ParseWaitingV010, quotes...)
-	p.words, p.oldWords = progress.Reason.Waiting, progress.Reason.WaitingV010
+	p := beside(reason, text, holdup.ParseWaitingV010, quotes...)
+	p.words, p.oldWords = holdup.Reason.Waiting, holdup.Reason.WaitingV010
 	return p
 }
 
@@ -112,7 +112,7 @@ func placesIn(message any) []place {
 	case *apiv1.ReportMirrorResponse:
 		return slices.Concat(placesInAll(m.GetTurn(), m.GetTurnAside()), placesInAll(m.GetLock()))
 	case *apiv1.HostProgress:
-		return []place{within(&m.Reason, &m.Error, progress.ParseFaultV010), waiting(&m.WaitReason, &m.Waiting, &m.Error)}
+		return []place{within(&m.Reason, &m.Error, holdup.ParseFaultV010), waiting(&m.WaitReason, &m.Waiting, &m.Error)}
 	case *apiv1.Mirror:
 		var notes []*string
 		for i := range m.Notes {
@@ -120,21 +120,21 @@ func placesIn(message any) []place {
 		}
 		return []place{
 			within(&m.Reason, &m.LastError, parseMessage),
-			beside(&m.WaitReason, &m.Waits, progress.ParseWaitV010, notes...),
-			beside(&m.LockReason, &m.LockWait, progress.ParseWaitV010, notes...),
+			beside(&m.WaitReason, &m.Waits, holdup.ParseWaitV010, notes...),
+			beside(&m.LockReason, &m.LockWait, holdup.ParseWaitV010, notes...),
 		}
 	case *apiv1.Alarm:
 		return []place{within(&m.Reason, &m.Message, parseMessage)}
 	case *apiv1.LockWait:
-		return []place{beside(&m.Reason, &m.Why, progress.ParseWaitV010)}
+		return []place{beside(&m.Reason, &m.Why, holdup.ParseWaitV010)}
 	case *apiv1.LockAnswer:
-		return []place{beside(&m.Reason, &m.Why, progress.ParseWaitV010)}
+		return []place{beside(&m.Reason, &m.Why, holdup.ParseWaitV010)}
 	case *apiv1.MirrorTurn:
-		return []place{beside(&m.Reason, &m.Why, progress.ParseWaitV010)}
+		return []place{beside(&m.Reason, &m.Why, holdup.ParseWaitV010)}
 	case *apiv1.WaveVerdict:
-		return []place{beside(&m.Reason, &m.Why, progress.ParseWaitV010)}
+		return []place{beside(&m.Reason, &m.Why, holdup.ParseWaitV010)}
 	case *apiv1.MirrorAnswer:
-		return []place{beside(&m.Reason, &m.Fault, progress.ParseFaultV010)}
+		return []place{beside(&m.Reason, &m.Fault, holdup.ParseFaultV010)}
 	case *apiv1.WaveAnswer: // only to the question why a host waits
 		return []place{waiting(&m.Reason, &m.Fault)}
 	}
@@ -159,15 +159,15 @@ var (
 )
 
 // parseMessage returns the reason in the message of an alarm, or in the error of a mirror.
-func parseMessage(text string) progress.Reason {
+func parseMessage(text string) holdup.Reason {
 	text = deadline().ReplaceAllString(text, "")
-	if r := progress.FindV010(text); !r.IsZero() {
+	if r := holdup.FindV010(text); !r.IsZero() {
 		return r
 	}
 	if cause := preamble().ReplaceAllString(text, ""); cause != text {
-		return progress.Fault(cause)
+		return holdup.Fault(cause)
 	}
-	return progress.Reason{}
+	return holdup.Reason{}
 }
 
 // addFacts adds the fields beside the reasons that 0.10.0 has only in its texts.
@@ -187,7 +187,7 @@ func addFacts(message any) {
 		}
 	}
 	for _, m := range mirrors {
-		if slices.Contains(m.GetNotes(), progress.ProbeRunsV010) {
+		if slices.Contains(m.GetNotes(), holdup.ProbeRunsV010) {
 			m.Probing = true
 		}
 	}

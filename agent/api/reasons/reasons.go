@@ -1,4 +1,4 @@
-// Package reasons converts a progress.Reason to and from its message in the API. It does no I/O, and nothing in it blocks.
+// Package reasons converts a holdup.Reason to and from its message in the API. It does no I/O, and nothing in it blocks.
 package reasons
 
 import (
@@ -7,11 +7,11 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // Message returns a reason as the API has it; nil for none.
-func Message(r progress.Reason) *apiv1.Reason {
+func Message(r holdup.Reason) *apiv1.Reason {
 	if r.IsZero() {
 		return nil
 	}
@@ -23,13 +23,13 @@ func Message(r progress.Reason) *apiv1.Reason {
 }
 
 // Of is the reverse of Message.
-func Of(m *apiv1.Reason) progress.Reason {
+func Of(m *apiv1.Reason) holdup.Reason {
 	if m.GetKind() == "" {
-		return progress.Reason{}
+		return holdup.Reason{}
 	}
 	count := func(n uint32) int { return int(min(n, math.MaxInt32)) }
-	return progress.Reason{
-		Kind: progress.ReasonKind(m.GetKind()), Held: m.GetHeld(), Mirror: m.GetMirror(), Host: m.GetHost(), Cause: m.GetCause(), Lost: count(m.GetLost()),
+	return holdup.Reason{
+		Kind: holdup.ReasonKind(m.GetKind()), Held: m.GetHeld(), Mirror: m.GetMirror(), Host: m.GetHost(), Cause: m.GetCause(), Lost: count(m.GetLost()),
 		Step: count(m.GetStep()), Steps: count(m.GetSteps()), Path: m.GetPath(), Paths: count(m.GetPaths()),
 		Lock: m.GetLock(), Remedy: m.GetRemedy(), Withheld: m.GetWithheld(),
 	}

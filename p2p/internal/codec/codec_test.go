@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -201,7 +202,7 @@ func parcelsOf(t *testing.T, f *Conn) (all []record.Parcel) {
 
 // TestProgressAnswer: answers are read as they were written, and text of a peer cannot control a terminal.
 func TestProgressAnswer(t *testing.T) {
-	p := progress.Progress{Fault: progress.Fault("a\x1b[2Jb\xff"), Of: []progress.Reached{
+	p := progress.Progress{Fault: holdup.Fault("a\x1b[2Jb\xff"), Of: []progress.Reached{
 		{Stage: progress.StageMirrored, Shown: record.Version{HLC: 7, Index: 3}}, {Stage: progress.StageStored, Unmirrored: true},
 	}}
 	got, err := ParseProgress(EncodeProgress(p), 2)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -117,7 +118,7 @@ func FuzzProgress(f *testing.F) {
 	f.Add(EncodeQuestion(progress.StageMirrored, []progress.PathVersion{{Path: "/a", Version: record.Version{HLC: 1}}, {Path: "/b/c", Version: record.Version{Index: 2}}}))
 	f.Add(EncodeHolds(progress.HoldsQuestion{Of: []record.Want{{PathKey: record.Tag{1}, Version: record.Version{HLC: 1}}}}))
 	f.Add(EncodeHeld(progress.HoldsAnswer{Stays: true, Held: []bool{true, false}}))
-	f.Add(EncodeProgress(progress.Progress{Fault: progress.Fault("f"), Of: []progress.Reached{{Stage: progress.StageStored, Unmirrored: true}, {Stage: progress.StageTriggered, Shown: record.Version{HLC: 3}}}}))
+	f.Add(EncodeProgress(progress.Progress{Fault: holdup.Fault("f"), Of: []progress.Reached{{Stage: progress.StageStored, Unmirrored: true}, {Stage: progress.StageTriggered, Shown: record.Version{HLC: 3}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if want, of, err := ParseQuestion(b); err == nil && !bytes.Equal(EncodeQuestion(want, of), b) {
 			t.Fatalf("%x is read as a question for %d of %v", b, want, of)

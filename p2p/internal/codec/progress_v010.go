@@ -1,6 +1,9 @@
 package codec
 
-import "syncagent/internal/progress"
+import (
+	"syncagent/internal/holdup"
+	"syncagent/internal/progress"
+)
 
 // EncodeProgressV010 returns the answer for a host of 0.10.0, which refuses anything after the versions. A long fault is cut.
 func EncodeProgressV010(p progress.Progress) []byte {
@@ -9,4 +12,4 @@ func EncodeProgressV010(p progress.Progress) []byte {
 }
 
 // faultV010 returns the reason in the sentence of such an answer.
-func faultV010(sentence []byte) progress.Reason { return progress.ParseFaultV010(Visible(sentence)) }
+func faultV010(sentence []byte) holdup.Reason { return holdup.ParseFaultV010(Visible(sentence)) }

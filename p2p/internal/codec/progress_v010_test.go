@@ -4,11 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 )
 
 func TestProgressHasItsFaultAsFieldsAndAsASentence(t *testing.T) {
-	stop := progress.Reason{Kind: progress.WaitStopped, Held: true, Mirror: "m", Host: "a", Cause: "no", Step: 1, Steps: 2, Path: "/a"}
+	stop := holdup.Reason{Kind: holdup.WaitStopped, Held: true, Mirror: "m", Host: "a", Cause: "no", Step: 1, Steps: 2, Path: "/a"}
 	p := progress.Progress{Fault: stop, Of: []progress.Reached{{Stage: progress.StageStored}}}
 	const sentence = "mirror m: held back: a stopped it: no (step 1 of 2, /a)"
 	old := EncodeProgressV010(p)

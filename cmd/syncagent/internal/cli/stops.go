@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"syncagent/agent/api"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // This file shows a stopped change once, instead of once for each host. When a host stops a change in its waves, every host behind it
@@ -21,7 +21,7 @@ type Problem struct {
 	Host string // Host is the name of the host that reports the problem.
 	Text string // Text describes the problem.
 
-	Reason progress.Reason // Reason has the fields of a part of Text. It may be zero.
+	Reason holdup.Reason // Reason has the fields of a part of Text. It may be zero.
 }
 
 // CauseOnce shortens the problems of the hosts that are held back to "mirror web: held back: web1 stopped it". The wave and the path
@@ -50,7 +50,7 @@ func CauseOnce(problems []Problem) {
 
 // explains reports whether this is the problem of the host that has stopped a change, and says all that the stop says about the cause.
 // It never does if the stop also counts hosts that the change may have taken down (Lost).
-func (p Problem) explains(stop progress.Reason) bool {
+func (p Problem) explains(stop holdup.Reason) bool {
 	return p.Host == stop.Host && !p.Reason.Held && stop.Lost == 0 && strings.Contains(p.Text, stop.Cause)
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 func TestCauseOnce(t *testing.T) {
@@ -18,11 +18,11 @@ func TestCauseOnce(t *testing.T) {
 		hidden  = "held back by a; syncagent status on that host shows why"
 		unnamed = "mirror m: held back: another host has stopped it"
 	)
-	fields := map[string]progress.Reason{
-		held:    {Kind: progress.WaitStopped, Held: true, Mirror: "m", Host: "a", Cause: "the check refused it", Step: 1, Steps: 2, Path: "/x"},
-		other:   {Kind: progress.WaitStopped, Held: true, Mirror: "n", Host: "d", Cause: "the probe failed"},
-		hidden:  {Kind: progress.WaitStopped, Held: true, Host: "a", Withheld: true},
-		unnamed: {Kind: progress.WaitStoppedAside, Held: true, Mirror: "m"},
+	fields := map[string]holdup.Reason{
+		held:    {Kind: holdup.WaitStopped, Held: true, Mirror: "m", Host: "a", Cause: "the check refused it", Step: 1, Steps: 2, Path: "/x"},
+		other:   {Kind: holdup.WaitStopped, Held: true, Mirror: "n", Host: "d", Cause: "the probe failed"},
+		hidden:  {Kind: holdup.WaitStopped, Held: true, Host: "a", Withheld: true},
+		unnamed: {Kind: holdup.WaitStoppedAside, Held: true, Mirror: "m"},
 	}
 	for name, c := range map[string]struct {
 		texts, want []string // of the hosts a, b, c and so on

@@ -10,7 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 )
 
@@ -57,7 +57,7 @@ func (a *awaiting) anyBusy(ctx context.Context, r *apiv1.WaitResponse, paths []s
 	for _, h := range r.GetHosts() {
 		if h.GetError() == "" && h.GetActivity().GetDoing() != apiv1.MirrorActivity_DOING_UNSPECIFIED {
 			wait := reasons.Of(h.GetWaitReason())
-			busy[h.GetPeerId()], behindRollout[h.GetPeerId()] = true, wait.Kind == progress.WaitRollout
+			busy[h.GetPeerId()], behindRollout[h.GetPeerId()] = true, wait.Kind == holdup.WaitRollout
 		}
 	}
 	if len(busy) == 0 {

@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/unary"
@@ -134,7 +134,7 @@ func (l *waitLine) text(question *apiv1.WaitRequest, all []*apiv1.HostProgress) 
 // that were not named count too: one of them may be the canary.
 func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest) (parts []string) {
 	var reason string
-	var turn progress.Reason // of the first host that names its step
+	var turn holdup.Reason // of the first host that names its step
 	var busy []*apiv1.HostProgress
 	stuck := false // a host has a reason not to be busy, so further steps may follow
 	for _, h := range hosts {
@@ -167,7 +167,7 @@ func (l *waitLine) work(hosts []*apiv1.HostProgress, question *apiv1.WaitRequest
 }
 
 // unlessPassed returns what a waiting host says about the one before it, unless that one has passed: the reason is older than its answer.
-func unlessPassed(wait progress.Reason, hosts []*apiv1.HostProgress) string {
+func unlessPassed(wait holdup.Reason, hosts []*apiv1.HostProgress) string {
 	for _, h := range hosts {
 		if wait.Host != "" && h.GetName() == wait.Host && h.GetStage() == apiv1.Stage_STAGE_TRIGGERED && h.GetError() == "" {
 			return wait.Host + " has passed"

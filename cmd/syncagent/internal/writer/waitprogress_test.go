@@ -16,7 +16,7 @@ import (
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/test/testkit"
 )
 
@@ -51,11 +51,11 @@ func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
 	busy := func(name string, doing apiv1.MirrorActivity_Doing) *apiv1.HostProgress {
 		return &apiv1.HostProgress{Name: name, Stage: stored, Activity: &apiv1.MirrorActivity{Doing: doing}}
 	}
-	waits := func(name string, why progress.Reason) *apiv1.HostProgress {
+	waits := func(name string, why holdup.Reason) *apiv1.HostProgress {
 		return &apiv1.HostProgress{Name: name, Stage: stored, Waiting: "some words", WaitReason: reasons.Message(why)}
 	}
 	const probing, reloading = apiv1.MirrorActivity_DOING_PROBING, apiv1.MirrorActivity_DOING_RELOADING
-	tries := progress.Reason{Kind: progress.WaitTrying, Host: "web3", Step: 1, Steps: 2, Path: "/a"}
+	tries := holdup.Reason{Kind: holdup.WaitTrying, Host: "web3", Step: 1, Steps: 2, Path: "/a"}
 	done := &apiv1.HostProgress{Name: "web3", Stage: triggered}
 	var line waitLine
 	for _, look := range []struct {
@@ -66,7 +66,7 @@ func TestWaitTextNamesTheStepAndItsHost(t *testing.T) {
 		{[]*apiv1.HostProgress{waits("web1", tries), busy("web3", probing)}, "wave 1 of 2: web3 is probing; mirrored 0/2, triggered 0/2"},
 		{[]*apiv1.HostProgress{waits("web1", tries), {Name: "web3", Stage: stored}}, "wave 1 of 2: canary web3 is testing the change; mirrored 0/2, triggered 0/2"},
 		{[]*apiv1.HostProgress{waits("web1", tries), done}, "wave 1 of 2: web3 has passed; mirrored 1/2, triggered 1/2"},
-		{[]*apiv1.HostProgress{waits("web1", progress.Reason{Kind: progress.LockBlocked}), busy("web2", reloading)}, "web1: some words; web2 is reloading; mirrored 0/2, triggered 0/2"},
+		{[]*apiv1.HostProgress{waits("web1", holdup.Reason{Kind: holdup.LockBlocked}), busy("web2", reloading)}, "web1: some words; web2 is reloading; mirrored 0/2, triggered 0/2"},
 		{[]*apiv1.HostProgress{busy("web1", probing), busy("web2", probing), done}, "last wave: web1 and 1 more are probing; mirrored 1/3, triggered 1/3"},
 	} {
 		if got := line.text(&apiv1.WaitRequest{Stage: triggered}, look.hosts); got != look.want {
@@ -146,7 +146,7 @@ func TestFailedWaitCountsTheHostsThatAreHeldBack(t *testing.T) {
 		r := &apiv1.WaitResponse{}
 		for i, text := range c.errors {
 			name := "web" + string(rune('1'+i))
-			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Stage: stored, Error: text, Reason: reasons.Message(progress.ParseFaultV010(text))})
+			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Stage: stored, Error: text, Reason: reasons.Message(holdup.ParseFaultV010(text))})
 		}
 		for format, want := range map[string]string{"text": c.text, "json": c.json} {
 			w := &Writer{env: &cli.Env{Format: format, Stderr: io.Discard}, wait: &apiv1.WaitRequest{Stage: triggered}}

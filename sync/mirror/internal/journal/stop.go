@@ -3,7 +3,7 @@ package journal
 import (
 	"maps"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 )
 
 // Stop says that a change was refused, here or on another host, and which values with a TTL are stopped. Others with a TTL are tried
@@ -29,7 +29,7 @@ type StoppedValue struct {
 // with the reason. It may quote a secret, and no erasure looks for it here.
 func (s *Stop) dropOutputs() (found bool) {
 	for path, v := range s.Values {
-		if reason, output := progress.CutOutput(v.Held); output != "" {
+		if reason, output := holdup.CutOutput(v.Held); output != "" {
 			v.Held, found = reason, true
 			s.Values[path] = v
 		}

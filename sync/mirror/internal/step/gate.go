@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/journal"
@@ -16,7 +16,7 @@ type Turn struct {
 	Take      bool
 	Confirmed bool
 	Held      bool
-	Why       progress.Reason
+	Why       holdup.Reason
 	Culprit   string
 }
 
@@ -262,7 +262,7 @@ func (g *Gate) isLifted(p Planned) bool {
 func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pending) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t := Turn{Why: progress.Reason{Kind: progress.WaitJustCome}}
+	t := Turn{Why: holdup.Reason{Kind: holdup.WaitJustCome}}
 	if g.pending.is(files) {
 		t = g.pending.Decision
 	} else if own.Held {

@@ -3,7 +3,7 @@ package step
 import (
 	"slices"
 
-	"syncagent/internal/progress"
+	"syncagent/internal/holdup"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
@@ -11,14 +11,14 @@ import (
 // This file asks the gate whether a change may go live, and records why its paths stay behind if it may not.
 
 // Held returns why only a confirmation lets the change through, although no host has refused it; zero if that is not so.
-func (s *Stepper) Held() progress.Reason {
+func (s *Stepper) Held() holdup.Reason {
 	switch {
 	case s.now.Unsure:
-		return progress.Reason{Kind: progress.WaitOther, Held: true, Cause: s.now.FillHeld}
+		return holdup.Reason{Kind: holdup.WaitOther, Held: true, Cause: s.now.FillHeld}
 	case s.split:
-		return progress.Reason{Kind: progress.WaitRollout, Held: true}
+		return holdup.Reason{Kind: holdup.WaitRollout, Held: true}
 	}
-	return progress.Reason{}
+	return holdup.Reason{}
 }
 
 // HoldsBack reports whether a file stays behind because of Held, or because another host has stopped its value with a TTL.

@@ -1,8 +1,9 @@
-package progress
-
-// This file has the reasons why a host is not done with a change. They travel as fields, and code decides only by those. reason_words.go
-// turns them into sentences, which may be reworded freely. To trace a line of `syncagent status`, find its words there, and its kind here:
-// each kind names the function that decides it.
+// Package holdup has the reasons why a host is not done with a change. They travel as fields, and code decides only by those.
+// reason_words.go turns them into sentences, which may be reworded freely. To trace a line of `syncagent status`, find its words there,
+// and its kind in this file: each kind names the function that decides it.
+//
+// The package does no I/O. It imports none of ours, because the Go client links it.
+package holdup
 
 // ReasonKind is the code of a Reason. Hosts send these words, and JSON shows them, so they are stable. An unknown one is passed on.
 type ReasonKind string
