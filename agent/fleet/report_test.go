@@ -8,11 +8,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"syncagent/agent/api"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/agent/fleet"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
@@ -20,6 +22,7 @@ import (
 // Errors of a template name and quote it. Those who may read the values that it uses may not be those who may read it.
 func TestReportQuotesNoTemplate(t *testing.T) {
 	const general = "the file is not up to date: syncagent status there says why"
+	const quote = `/t/motd:2: unexpected "hunter2"`
 	for _, c := range []struct{ code, public, want string }{
 		{"mirror-incomplete", "no value at /public/a", "no value at /public/a"},
 		{"mirror-incomplete", "", general},
@@ -27,8 +30,8 @@ func TestReportQuotesNoTemplate(t *testing.T) {
 		{"expiry-unset", "", "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"},
 	} {
 		m := &apiv1.Mirror{Name: "motd", Prefix: "/public", Mode: api.ModeTemplate, State: "incomplete", PublicError: c.public}
-		got := fleet.ForOthers(&apiv1.Alarm{Code: c.code, Subject: "motd", Message: `/t/motd:2: unexpected "hunter2"`}, []*apiv1.Mirror{m})
-		if got.GetMessage() != c.want || got.GetPrefix() != "/public" {
+		got := fleet.ForOthers(&apiv1.Alarm{Code: c.code, Subject: "motd", Message: quote, Reason: reasons.Message(holdup.Fault(quote))}, []*apiv1.Mirror{m})
+		if got.GetMessage() != c.want || got.GetReason() != nil || got.GetPrefix() != "/public" {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -39,6 +42,28 @@ func TestReportSaysThatTheServiceOfATemplateHasEnded(t *testing.T) {
 	got := fleet.ForOthers(&apiv1.Alarm{Code: "mirror-held", Subject: "motd", Message: "private"}, []*apiv1.Mirror{m})
 	if !strings.HasPrefix(got.GetMessage(), "its service has ended") {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestG7_ReportWithholdsALockByItsFieldsAndNotByItsWords(t *testing.T) {
+	lock := holdup.Reason{Kind: holdup.LockBlocked, Host: "db1", Lock: "/hush", Cause: "it has held it", Remedy: "rm /hush/db1"}
+	for _, text := range []string{"any words about /hush", "late: " + lock.String() + "; more about /hush"} {
+		report := &apiv1.HostReport{
+			Alarms:    []*apiv1.Alarm{{Prefix: "/app", Message: text, Reason: reasons.Message(lock)}},
+			LockWaits: []*apiv1.LockWait{{Prefix: "/app", Why: text, Reason: reasons.Message(lock)}},
+		}
+		seenBy := func(prefixes ...string) string {
+			return fleet.SeenBy([]*apiv1.Host{{Report: report}}, func(p string) bool { return slices.Contains(prefixes, p) })[0].String()
+		}
+		if got := seenBy("/app", "/hush"); strings.Count(got, text) != 2 {
+			t.Errorf("a reader of the lock gets %s", got)
+		}
+		if got := seenBy("/app"); strings.Contains(got, "hush") || strings.Count(got, "db1 blocks a restart lock: it has held it") != 2 {
+			t.Errorf("a reader of the mirror gets %s", got)
+		}
+		if got := seenBy("/hush"); strings.Contains(got, "hush") || strings.Contains(got, "db1") {
+			t.Errorf("one that may not read the mirror gets %s", got)
+		}
 	}
 }
 

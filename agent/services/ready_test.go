@@ -66,7 +66,7 @@ func TestWaitOutlastsTheCheckForAnOriginal(t *testing.T) {
 	newHost(t, "")
 	var asked atomic.Int32
 	status := func(context.Context, *connect.Request[apiv1.StatusRequest]) (*connect.Response[apiv1.StatusResponse], error) {
-		a := &apiv1.Alarm{Code: alarmcode.Copied, Message: "it waits", Hint: alarmcode.Hint(alarmcode.Copied, alarmcode.CauseMaybeCopy)}
+		a := &apiv1.Alarm{Code: alarmcode.Copied, Message: "it waits", Hint: "any words", Cause: alarmcode.CauseMaybeCopy}
 		if asked.Add(1) > 4 {
 			a = &apiv1.Alarm{Code: alarmcode.Copied, Message: "it is a copy"}
 		}
