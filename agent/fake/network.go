@@ -48,7 +48,7 @@ func (*Network) Report(context.Context, record.PublicKey) ([]byte, error) {
 	return nil, errors.New("not connected")
 }
 
-// Ask implements fleet.Peers.
+// Ask is a hostquestion.Transport.
 func (*Network) Ask(context.Context, record.PublicKey, []byte) ([]byte, error) {
 	return nil, p2p.ErrNotConnected
 }

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
@@ -109,18 +107,8 @@ func (o Responder) appendStates(states []byte, deletes deleteList) []byte {
 	return states
 }
 
-// AnswerDeletes answers a WaveQuestion about deletes with a HostReport. It returns false for any other question.
-func (o Responder) AnswerDeletes(asker record.PublicKey, question []byte) (report []byte, ok bool) {
-	q := &apiv1.WaveQuestion{}
-	if proto.Unmarshal(question, q) != nil || q.GetDeletes() == nil {
-		return nil, false
-	}
-	report, _ = proto.Marshal(&apiv1.HostReport{Deletes: o.deletesFor(asker, q.GetDeletes())}) // it has no text that could be invalid
-	return report, true
-}
-
-// deletesFor returns nil if this host cannot answer. The questions by name then find out why.
-func (o Responder) deletesFor(asker record.PublicKey, q *apiv1.DeletesQuestion) *apiv1.DeletesAnswer {
+// AnswerDeletes implements hostquestion.Values. If it returns nil, the questions by name find out why.
+func (o Responder) AnswerDeletes(asker record.PublicKey, q *apiv1.DeletesQuestion) *apiv1.DeletesAnswer {
 	rights := o.Store.Policy()
 	mayRead := func(path string) bool { return rights.MayReadPath(asker, path) && rights.MayReadPath(o.Self, path) }
 	for _, end := range []string{q.GetFirst(), q.GetLast()} {
@@ -199,17 +187,14 @@ func (q *Querier) askDeletes(ctx context.Context, host record.PublicKey, list de
 	if host == q.own.Self {
 		return q.own.appendStates(nil, list[:min(len(list), questionPaths)])
 	}
-	question, _ := proto.Marshal(&apiv1.WaveQuestion{ // paths are valid text
-		Deletes: &apiv1.DeletesQuestion{First: list[0].Path, Last: list[len(list)-1].Path},
-	})
-	answer, err := q.own.Peers.Ask(ctx, host, question)
-	report := &apiv1.HostReport{}
-	if err != nil || proto.Unmarshal(answer, report) != nil {
+	ends := &apiv1.DeletesQuestion{First: list[0].Path, Last: list[len(list)-1].Path}
+	answer, err := q.own.Ask(ctx, host, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Deletes{Deletes: ends}})
+	if err != nil {
 		return nil
 	}
-	unpacked := flate.NewReader(bytes.NewReader(report.GetDeletes().GetStates()))
+	unpacked := flate.NewReader(bytes.NewReader(answer.GetDeletes().GetStates()))
 	states, err := io.ReadAll(io.LimitReader(unpacked, int64(len(list))))
-	if err != nil || !bytes.Equal(report.GetDeletes().GetDigest(), list[:len(states)].digest()) {
+	if err != nil || !bytes.Equal(answer.GetDeletes().GetDigest(), list[:len(states)].digest()) {
 		return nil
 	}
 	return states

@@ -18,6 +18,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/agent/fleet"
+	"syncagent/agent/hostquestion"
 	"syncagent/agent/kv"
 	"syncagent/agent/rollout"
 	"syncagent/agent/server/access"
@@ -105,12 +106,12 @@ func (n *pair) Report(context.Context, record.PublicKey) ([]byte, error) {
 	return n.web2.own.Report(n.web1.own.Self), nil
 }
 
-func (n *pair) Ask(ctx context.Context, key record.PublicKey, question []byte) ([]byte, error) {
+func (n *pair) Ask(ctx context.Context, key record.PublicKey, q []byte) ([]byte, error) {
 	if n.older {
 		return n.Report(ctx, key)
 	}
-	answer, _ := n.web2.own.AnswerDeletes(n.web1.own.Self, question)
-	n.bytes.Add(int64(len(question) + len(answer)))
+	answer := hostquestion.Handlers{Values: n.web2.own}.Answer(n.web1.own.Self, q)
+	n.bytes.Add(int64(len(q) + len(answer)))
 	return answer, nil
 }
 
@@ -220,8 +221,7 @@ func TestG7_AnswerAboutDeletesIgnoresWhatTheAskerMayNotRead(t *testing.T) {
 	n := newPair(t)
 	n.setRights(t, "web2 / rw\nweb1 /site/a read\nweb1 /site/c read")
 	ask := func(first, last string) string {
-		question, _ := proto.Marshal(&apiv1.WaveQuestion{Deletes: &apiv1.DeletesQuestion{First: first, Last: last}})
-		answer, _ := n.web2.own.AnswerDeletes(n.web1.own.Self, question)
+		answer, _ := proto.Marshal(n.web2.own.AnswerDeletes(n.web1.own.Self, &apiv1.DeletesQuestion{First: first, Last: last}))
 		return string(answer)
 	}
 	before := ask("/site/a/0", "/site/c/9")

@@ -3,15 +3,16 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/hostquestion"
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -108,19 +109,16 @@ func (q *Querier) askErasure(ctx context.Context, h *erasingHost, question *apiv
 	case h.gone:
 		return instead(erasure.Off, "its agent was stopped; if it is gone for good, run: syncagent acl retire "+shell.Quote(h.name))
 	}
-	raw, _ := proto.Marshal(&apiv1.WaveQuestion{Erasure: question}) // it has no text
-	raw, err := q.own.Peers.Ask(ctx, h.key, raw)
-	report := &apiv1.HostReport{}
+	answer, err := q.own.Ask(ctx, h.key, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Erasure{Erasure: question}})
 	switch {
+	case errors.Is(err, hostquestion.ErrUnreadable):
+		return instead(erasure.Failed, hostquestion.ErrUnreadable.Error())
 	case err != nil:
 		return instead(erasure.Off, err.Error())
-	case proto.Unmarshal(raw, report) != nil:
-		return instead(erasure.Failed, "its answer cannot be read")
-	}
-	if report.GetErasure() == nil {
+	case answer.GetErasure() == nil:
 		return instead(erasure.EarlierRelease, "it keeps the order, and erases once its agent is upgraded")
 	}
-	return report.GetErasure()
+	return answer.GetErasure()
 }
 
 // message returns what a caller learns of the host.

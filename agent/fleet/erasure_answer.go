@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
@@ -60,16 +58,11 @@ func parseKeys(list [][]byte) (keys []record.Tag, err error) {
 	return keys, nil
 }
 
-// AnswerErasure answers a WaveQuestion about an erasure with a HostReport. It returns false for any other question.
-func (o Responder) AnswerErasure(asker record.PublicKey, question []byte) (report []byte, ok bool) {
-	q := &apiv1.WaveQuestion{}
-	if proto.Unmarshal(question, q) != nil || q.GetErasure() == nil {
-		return nil, false
-	}
+// AnswerErasure implements hostquestion.Values.
+func (o Responder) AnswerErasure(asker record.PublicKey, q *apiv1.ErasureQuestion) *apiv1.ErasureAnswer {
 	ctx, cancel := context.WithTimeout(context.Background(), erasureTime)
 	defer cancel()
-	report, _ = proto.Marshal(&apiv1.HostReport{Erasure: o.erasureFor(ctx, asker, q.GetErasure())}) // its texts are valid
-	return report, true
+	return o.erasureFor(ctx, asker, q)
 }
 
 // erasureFor returns the answer without the details that the asker may not read. The asker may be this agent.

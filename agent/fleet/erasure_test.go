@@ -17,6 +17,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/agent/fleet"
+	"syncagent/agent/hostquestion"
 	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/internal/erasure"
@@ -60,12 +61,12 @@ type erasingPair struct {
 
 func (n *erasingPair) Peers() []*apiv1.Peer { return nil }
 
-func (n *erasingPair) Ask(_ context.Context, key record.PublicKey, question []byte) ([]byte, error) {
+func (n *erasingPair) Ask(_ context.Context, key record.PublicKey, q []byte) ([]byte, error) {
 	if n.instead != nil {
 		return n.instead()
 	}
-	answer, _ := fleet.Responder{Self: key, Store: n.web2, Mirrors: &n.web2.mirrors}.AnswerErasure(n.web1.Self, question)
-	return answer, nil
+	web2 := fleet.Responder{Self: key, Store: n.web2, Mirrors: &n.web2.mirrors}
+	return hostquestion.Handlers{Values: web2}.Answer(n.web1.Self, q), nil
 }
 
 func newErasingPair(t *testing.T) *erasingPair {
@@ -88,7 +89,7 @@ func (h *erasingHost) setPolicy(t *testing.T, serial int) {
 
 // confirm asks as a caller that may read /pub, and returns the reasons of both hosts.
 func (n *erasingPair) confirm(t *testing.T, question *apiv1.ErasureQuestion) (string, error) {
-	own := fleet.Responder{Self: n.web1.Self, Store: n.web1, Peers: n, Mirrors: &n.web1.mirrors}
+	own := fleet.Responder{Self: n.web1.Self, Store: n.web1, Peers: n, Ask: hostquestion.Over(n.Ask), Mirrors: &n.web1.mirrors}
 	q := fleet.NewQuerier(own, "web1", "test", kv.New(t.Context(), kv.Options{Store: n.web1, Self: own.Self, Now: time.Now}))
 	ctx := access.WithCaller(t.Context(), &access.Caller{Rights: fake.OnlyBelow{Read: []string{"/pub"}}})
 	r, err := q.Confirm(ctx, connect.NewRequest(&apiv1.ConfirmErasureRequest{Question: question}))
@@ -149,8 +150,9 @@ func TestG7_ErasureAnswerNamesOnlyWhatTheAskerMayRead(t *testing.T) {
 	n.web2.mirrors.obstacles = []erasure.Obstacle{
 		{Reason: erasure.Mirror, Detail: "shown", DetailOf: "/pub"}, {Reason: erasure.Mirror, Detail: "secret", DetailOf: "/secret"},
 	}
-	question, _ := proto.Marshal(&apiv1.WaveQuestion{Erasure: &apiv1.ErasureQuestion{Items: erasure.AppendItems(nil, []erasure.Item{erasedItem})}})
-	answer, _ := n.Ask(t.Context(), record.PublicKey{2}, question)
+	asked := &apiv1.ErasureQuestion{Items: erasure.AppendItems(nil, []erasure.Item{erasedItem})}
+	q, _ := proto.Marshal(&apiv1.HostQuestion{Question: &apiv1.HostQuestion_Erasure{Erasure: asked}})
+	answer, _ := n.Ask(t.Context(), record.PublicKey{2}, q)
 	if !strings.Contains(string(answer), "shown") || strings.Contains(string(answer), "secret") {
 		t.Errorf("got %q", answer)
 	}

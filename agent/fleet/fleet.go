@@ -43,8 +43,6 @@ type Peers interface {
 	Waiting() []*apiv1.WaitingHost
 	// Report asks a member for its HostReport.
 	Report(ctx context.Context, peer record.PublicKey) ([]byte, error)
-	// Ask sends a member a WaveQuestion, and returns its answer.
-	Ask(ctx context.Context, member record.PublicKey, question []byte) ([]byte, error)
 	// Echo tries the line to a member with large packets.
 	Echo(ctx context.Context, member record.PublicKey) error
 	// WithPatience returns a context that lasts longer than usual for a member on a slow line.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -31,23 +29,18 @@ type ModeHolder interface {
 	HeldModes(paths []string) ([]crdtstore.PathMode, error)
 }
 
-// AnswerModes answers a WaveQuestion about modes with a HostReport. It returns false for any other question. The asker needs no
-// right to the paths, because it may be relaying the write of a client.
-func (o Responder) AnswerModes(asker record.PublicKey, question []byte) (report []byte, ok bool) {
-	q := &apiv1.WaveQuestion{}
-	if proto.Unmarshal(question, q) != nil || len(q.GetModesOf()) == 0 {
-		return nil, false
-	}
-	paths, rights := q.GetModesOf(), o.Store.Policy()
+// AnswerModes implements hostquestion.Values. The asker needs no right to the paths, because it may be relaying the write of a client.
+func (o Responder) AnswerModes(asker record.PublicKey, q *apiv1.ModesQuestion) *apiv1.ModesAnswer {
+	paths, rights := q.GetPaths(), o.Store.Policy()
 	invalid := func(path string) bool { return record.CheckPath(path) != nil }
 	if rights == nil || !rights.Member(asker) || len(paths) > maxAskedModes || slices.ContainsFunc(paths, invalid) {
-		return nil, true
+		return nil
 	}
 	held, err := o.Modes.HeldModes(paths)
 	if err != nil {
-		return nil, true // the store has an alarm, and the asker takes this for no answer
+		return nil // the store has an alarm, and the asker takes this for no answer
 	}
-	answer := &apiv1.HostReport{}
+	answer := &apiv1.ModesAnswer{}
 	for i := range paths {
 		told := &apiv1.PathMode{State: apiv1.PathMode_STATE_UNKNOWN}
 		if held[i].Final() {
@@ -56,8 +49,7 @@ func (o Responder) AnswerModes(asker record.PublicKey, question []byte) (report 
 		}
 		answer.Modes = append(answer.Modes, told)
 	}
-	report, _ = proto.Marshal(answer) // its texts are valid
-	return report, true
+	return answer
 }
 
 // AskModes implements crdtstore.Options.AskModes. Only hosts that may read a path hear its name.
@@ -122,13 +114,11 @@ func (o Responder) modeHosts(rights *acl.Policy, paths map[string]record.Version
 func (o Responder) askModes(ctx context.Context, host record.PublicKey, paths []string) []*apiv1.PathMode {
 	ctx, cancel := o.Peers.WithPatience(ctx, host, modeTime)
 	defer cancel()
-	raw, _ := proto.Marshal(&apiv1.WaveQuestion{ModesOf: paths}) // paths are valid UTF-8
-	raw, err := o.Peers.Ask(ctx, host, raw)
-	report := &apiv1.HostReport{}
-	if err != nil || proto.Unmarshal(raw, report) != nil {
+	answer, err := o.Ask(ctx, host, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Modes{Modes: &apiv1.ModesQuestion{Paths: paths}}})
+	if err != nil {
 		return nil
 	}
-	return report.GetModes()
+	return answer.GetModes().GetModes()
 }
 
 // checkedMode returns the answer of a host, and false if that host knows no more than this one. A host that may only read the path

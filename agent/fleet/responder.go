@@ -10,6 +10,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/hostquestion"
 	"syncagent/agent/kv"
 	"syncagent/crdtstore"
 	"syncagent/internal/holdup"
@@ -25,6 +26,7 @@ type Responder struct {
 	Mirrors   Mirrors
 	Alarms    *alarm.Alarms
 	Peers     Peers
+	Ask       hostquestion.Ask
 	Now       func() time.Time // agent time
 	Serves    func() bool      // false while the agent starts or stops
 	URL       func() string    // of the API by TLS, see listen.Listeners

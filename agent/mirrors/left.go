@@ -40,8 +40,18 @@ func (s *Set) SayLeft(ctx context.Context) {
 	far.Wait()
 }
 
+// NoteLeft implements hostquestion.Mirrors.
+func (s *Set) NoteLeft(sender record.PublicKey) {
+	s.silence.look() // it may have connected a moment ago
+	s.silence.contacts.noteLeft(sender, s.o.Store.AgentTime())
+}
+
+func leftNotice() *apiv1.HostQuestion {
+	return &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Left{Left: &apiv1.LeftNotice{}}}
+}
+
 func (s *Set) sayLeftNear(ctx context.Context) {
-	s.waves.tellConnected(ctx, wavesAsked, &apiv1.WaveQuestion{Left: true})
+	s.waves.tellConnected(ctx, wavesAsked, leftNotice())
 }
 
 // sayLeftFar tells the unconnected members of a large network that share a neighbour with this host, since their census counts it.
@@ -60,5 +70,5 @@ func (s *Set) sayLeftFar(ctx context.Context) {
 			far = append(far, member)
 		}
 	}
-	inParallel(len(far), func(i int) { _, _ = s.waves.send(ctx, far[i], &apiv1.WaveQuestion{Left: true}) })
+	inParallel(len(far), func(i int) { _, _ = s.o.Ask(ctx, far[i], leftNotice()) })
 }

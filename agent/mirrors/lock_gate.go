@@ -299,7 +299,7 @@ func withoutCheckRefusal(host wave.ID, a wave.Answer, apart map[wave.ID]bool) wa
 const maxLockText = 1000
 
 // explain is the function of that name, with what restart locks have to do with the paths. They also hold up the files of a rollout.
-func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.WaveAnswer {
+func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.ActivityAnswer {
 	mirrors := s.states()
 	answer := explain(mirrors, paths, mayRead)
 	for i := range mirrors {
@@ -319,7 +319,6 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Wav
 			}
 		}
 	}
-	reasons.ToV010(answer)
 	return answer
 }
 

@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/fake"
+	"syncagent/agent/hostquestion"
 	"syncagent/agent/kv"
 	"syncagent/agent/source"
 	"syncagent/crdtstore"
@@ -204,7 +205,7 @@ func TestG13_HostThatSaysNothingOfItsUsesHasNotAnswered(t *testing.T) {
 	onlyReports := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
 		return proto.Marshal(&apiv1.HostReport{Ready: true})
 	}
-	s := &Set{o: Options{Store: shownBy(loneStore(t))}, waves: &waves{waveNetwork: &waveNetwork{Ask: onlyReports}}}
+	s := &Set{o: Options{Store: shownBy(loneStore(t)), Ask: hostquestion.Over(onlyReports)}}
 	if uses, err := s.AskUses(t.Context(), record.PublicKey{1}, []string{"/p/a"}); !errors.Is(err, errUnanswered) {
 		t.Errorf("its uses are {%v}: %v", uses, err)
 	}

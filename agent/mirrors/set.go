@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/hostquestion"
 	"syncagent/agent/staging"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -43,9 +44,8 @@ type Options struct {
 	Network record.NetworkID
 	Peers   func() []p2p.PeerStatus
 	Follow  func(ctx context.Context, peer record.PublicKey, of []progress.PathVersion, want progress.Stage) (progress.Progress, error)
-	Report  func(ctx context.Context, peer record.PublicKey) ([]byte, error)
-	Ask     func(ctx context.Context, peer record.PublicKey, question []byte) ([]byte, error) // nil: Report
-	Paused  func() bool                                                                       // reports whether all connections are closed on purpose; may be nil
+	Ask     hostquestion.Ask
+	Paused  func() bool // reports whether all connections are closed on purpose; may be nil
 
 	// These make waves cheaper in a large network. They may be nil.
 	Connected func() []p2p.PeerStatus
@@ -61,7 +61,8 @@ type Options struct {
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
-// It replaces those of the first kind that a reload changes, or that lacked something which the host has got. It implements fleet.Mirrors.
+// It replaces those of the first kind that a reload changes, or that lacked something which the host has got. It implements fleet.Mirrors,
+// hostquestion.Mirrors and hostquestion.Waves.
 type Set struct {
 	o          Options
 	waves      *waves
@@ -95,9 +96,6 @@ type Set struct {
 
 // NewSet makes the mirrors of a configuration, which start with Run.
 func NewSet(c *config.Config, o Options) (*Set, error) {
-	if o.Ask == nil {
-		o.Ask = func(ctx context.Context, peer record.PublicKey, _ []byte) ([]byte, error) { return o.Report(ctx, peer) }
-	}
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), gotValue: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.otherNames, s.blinding = namesOfHost(c), []byte(rand.Text())
 	s.ofSystem = c.File == config.SystemFile

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/hostquestion"
+	"syncagent/internal/record"
 	"syncagent/internal/test/testkit"
 	"syncagent/p2p"
 	"syncagent/sync/wave"
@@ -72,25 +75,22 @@ func (w *world) isNear(a, b *simHost) bool {
 	return len(w.dead) == 0 || apart == 1 || apart == -1
 }
 
-// answer is Set.Answer as the network of a test carries it.
-func (h *simHost) answer(set *Set, asker *simHost, question []byte) []byte {
-	q := &apiv1.WaveQuestion{}
-	h.w.must(proto.Unmarshal(question, q))
+// answer carries a question to the Set of the host.
+func (h *simHost) answer(ctx context.Context, set *Set, asker *simHost, q *apiv1.HostQuestion) (*apiv1.HostAnswer, error) {
+	q = proto.CloneOf(q)
 	h.mu.Lock()
-	h.heardOf = append(h.heardOf, q.GetUsesOf()...)
-	h.mu.Unlock()
-	if q.GetFollower() == nil {
-		return set.Answer(asker.key, question)
+	h.heardOf = slices.Concat(h.heardOf, q.GetUses().GetPaths(), q.GetFill().GetUsesOf())
+	if change := q.GetChange(); change.GetFollower() != nil {
+		h.askedBy = append(h.askedBy, asker)
+		if h.noFollowers || asker.noFollowers {
+			change.Follower = nil
+		}
 	}
-	h.mu.Lock()
-	h.askedBy = append(h.askedBy, asker)
 	h.mu.Unlock()
-	if h.noFollowers || asker.noFollowers {
-		q.Follower = nil
+	direct := func(_ context.Context, _ record.PublicKey, encoded []byte) ([]byte, error) {
+		return hostquestion.Handlers{Waves: set, Mirrors: set}.Answer(asker.key, encoded), nil
 	}
-	question, err := proto.Marshal(q)
-	h.w.must(err)
-	return set.Answer(asker.key, question)
+	return hostquestion.Over(direct)(ctx, h.key, q)
 }
 
 func TestG14_LastStepTakesAChangeWithoutAskingTheFirstHost(t *testing.T) {
@@ -167,12 +167,10 @@ func TestG14_HostThatAsksAndVanishesIsWaitedFor(t *testing.T) {
 		first, others := w.hosts[0], w.hosts[1:]
 		first.switchOff()
 		time.Sleep(simSettle)
-		question, err := proto.Marshal(&apiv1.WaveQuestion{
-			Waves: []string{"1", "all"}, Change: []*apiv1.WaitingValue{{Path: "/app/site", Version: at(20).String()}},
-		})
-		w.must(err)
 		for _, h := range others {
-			h.running().Answer(first.key, question)
+			h.running().AnswerChange(first.key, &apiv1.ChangeQuestion{
+				Waves: []string{"1", "all"}, Change: []*apiv1.WaitingValue{{Path: "/app/site", Version: at(20).String()}},
+			})
 		}
 		good := w.state()
 		w.settle(map[string]string{"site": "bad"})

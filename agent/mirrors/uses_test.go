@@ -35,11 +35,9 @@ func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {
 			w.t.Errorf("%v, want %v with a definition and a live version", uses, want)
 		}
 
-		question, err := proto.Marshal(&apiv1.WaveQuestion{UsesOf: []string{"/app/site"}})
-		w.must(err)
-		answer, err := h.running().answer(record.KeyOf(simKey("stranger")), question)
-		if err != nil || len(answer.GetUses().GetList()) > 0 {
-			w.t.Errorf("a stranger learns %v, %v", answer, err)
+		answer := h.running().AnswerUses(record.KeyOf(simKey("stranger")), &apiv1.UsesQuestion{Paths: []string{"/app/site"}})
+		if answer == nil || len(answer.GetList()) > 0 {
+			w.t.Errorf("a stranger learns %v", answer)
 		}
 	}, hostKind{service: true}, hostKind{both: true}, hostKind{template: true, check: true, service: true})
 }

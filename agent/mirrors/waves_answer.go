@@ -1,14 +1,11 @@
 package mirrors
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"maps"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -49,73 +46,46 @@ func kindOf(mode string) uint32 {
 	return testsMirror
 }
 
-// Answer answers the WaveQuestion of a member with a HostReport. It says nothing about paths that the member may not read. It waits for
-// services for a quarter of a second at most.
-func (s *Set) Answer(asker record.PublicKey, question []byte) []byte {
-	answer, err := s.answer(asker, question)
-	if err != nil { // the question is invalid, or the agent stops: it has tried nothing, and may yet
-		answer = messageOf(wave.Answer{Kind: wave.Waits})
+// readableForAsker returns the test for the paths that an answer to a member may be about: both hosts may read them.
+func (s *Set) readableForAsker(asker record.PublicKey) (mayRead func(path string) bool) {
+	rights := s.o.Store.Policy()
+	return func(path string) bool {
+		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
 	}
-	report, _ := proto.Marshal(&apiv1.HostReport{Wave: answer}) // its texts are valid
-	return report
 }
 
-func (s *Set) answer(asker record.PublicKey, question []byte) (*apiv1.WaveAnswer, error) {
-	q, rights := &apiv1.WaveQuestion{}, s.o.Store.Policy()
-	if err := proto.Unmarshal(question, q); err != nil {
-		return nil, err
+// errTooManyPaths is the error for a question with a list of more than wavesPaths.
+var errTooManyPaths = errors.New("too many paths")
+
+// changeFrom returns the readable part of a change that another host has sent. It turns the versions into those of this host, in place.
+func (n *waveNetwork) changeFrom(values []*apiv1.WaitingValue, mayRead func(path string) bool) ([]mirror.Planned, error) {
+	if len(values) > wavesPaths {
+		return nil, errTooManyPaths
 	}
-	s.waves.stopping.note(asker, q.GetStops(), s.o.Store.AgentTime())
-	if q.GetStops() {
-		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
+	n.fromOtherHost(values)
+	change, err := waitingOf(values)
+	return slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) }), err
+}
+
+// AnswerChange implements hostquestion.Waves. It says nothing about paths that the member may not read. It waits for services for a quarter
+// of a second at most.
+func (s *Set) AnswerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) *apiv1.WaveAnswer {
+	answer, err := s.answerChange(asker, q)
+	if err != nil { // the question is invalid, or the agent stops: it has tried nothing, and may yet
+		return messageOf(wave.Answer{Kind: wave.Waits})
 	}
-	if q.GetLeft() {
-		s.silence.look() // it may have connected a moment ago
-		s.silence.contacts.noteLeft(asker, s.o.Store.AgentTime())
-		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
-	}
-	if topic := q.GetNewsAbout(); len(topic) > 0 {
-		s.takeCall(topic)
-		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
-	}
-	if len(q.GetOwn()) > 0 {
-		return s.answerOwn(asker, q)
-	}
+	return answer
+}
+
+func (s *Set) answerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) (*apiv1.WaveAnswer, error) {
 	var digest [sha256.Size]byte // of the question as it was sent
 	if q.GetFollower() != nil {
 		digest = digestOfQuestion(q, q.GetFollower().GetHoldMs())
 	}
-	s.waves.fromOtherHost(q.GetChange()[:min(len(q.GetChange()), wavesPaths)])
-	change, err := waitingOf(q.GetChange())
-	if err != nil || max(len(change), len(q.GetPrefixes()), len(q.GetWhy()), len(q.GetUsesOf())) > wavesPaths {
-		return nil, cmp.Or(err, errors.New("too many paths"))
-	}
-	mayRead := func(path string) bool {
-		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
-	}
-	if len(q.GetUsesOf()) > 0 && len(q.GetPrefixes()) == 0 {
-		uses, err := s.uses(q.GetUsesOf(), mayRead)
-		return &apiv1.WaveAnswer{Uses: uses}, err
-	}
-	if len(q.GetWhy()) > 0 {
-		return s.explain(q.GetWhy(), mayRead), nil
-	}
-	if len(q.GetPrefixes()) > 0 {
-		witnesses, err := s.witnessesFor(q, mayRead)
-		if err != nil {
-			return nil, err
-		}
-		runs := answerFill(witnesses, q, mayRead)
-		runs.Behind = s.waves.forOtherHosts(runs.GetBehind())
-		return s.waves.memory.withStop(s.o.Store, runs, q, mayRead)
-	}
-	change = slices.DeleteFunc(change, func(p mirror.Planned) bool { return record.Reserved(p.Path) || !mayRead(p.Path) })
-	if q.GetStopped() || q.GetWorks() {
-		s.waves.memory.noteStop(stop{Host: s.waves.place(asker), Steps: q.GetWaves(), Tests: q.GetTests(), Change: savedChangeOf(change)}, q.GetStopped())
-		if q.GetWorks() {
-			s.wakeHeld(s.waves.place(asker))
-		}
-		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
+	mayRead := s.readableForAsker(asker)
+	change, err := s.waves.changeFrom(q.GetChange(), mayRead)
+	if err != nil {
+		return nil, err
 	}
 	asked := inquiry{change: change, tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
 	asked.definition = progress.Definition(q.GetDefinition())

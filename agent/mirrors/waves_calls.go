@@ -73,18 +73,21 @@ func (n *waveNetwork) handOn(news *news, host record.PublicKey, follower *apiv1.
 
 // call does not block.
 func (n *waveNetwork) call(hosts []record.PublicKey, topic []byte) {
+	notice := &apiv1.HostQuestion{Question: &apiv1.HostQuestion_News{News: &apiv1.NewsNotice{Topic: topic}}}
 	for _, host := range hosts {
 		n.start(func(ctx context.Context) {
 			ctx, cancel := n.forQuestion(ctx, host)
 			defer cancel()
-			_, _ = n.send(ctx, host, &apiv1.WaveQuestion{NewsAbout: topic})
+			_, _ = n.Ask(ctx, host, notice)
 		})
 	}
 }
 
-// takeCall has the gates look again that wait with a change. That of a service does so at its next report, within a second.
-func (s *Set) takeCall(topic []byte) {
-	s.wakeGates(func(g *waveGate) bool { return bytes.Equal(g.news.topic, topic) })
+// NoteNews implements hostquestion.Waves: the gates that wait with the change look again. That of a service does so at its next report,
+// within a second.
+func (s *Set) NoteNews(n *apiv1.NewsNotice) {
+	topic := n.GetTopic()
+	s.wakeGates(func(g *waveGate) bool { return len(topic) > 0 && bytes.Equal(g.news.topic, topic) })
 }
 
 // wakeHeld has the gates look again that a host has stopped. That host has said that it works, so its refusal may have ended.

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
 	"syncagent/internal/record"
@@ -90,14 +88,11 @@ func TestG14_MirrorOfAPartDoesNotVouchForAStoppedChange(t *testing.T) {
 				return []p2p.PeerStatus{{Peer: record.KeyOf(simKey("operator")), Member: true}}
 			}
 			settings := waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror}
-			o.Ask = func(context.Context, record.PublicKey, []byte) ([]byte, error) {
-				q := &apiv1.WaveQuestion{Waves: settings.Steps, Tests: settings.Tests, Prefixes: []string{"/app"}}
+			o.Ask = func(context.Context, record.PublicKey, *apiv1.HostQuestion) (*apiv1.HostAnswer, error) {
+				q := &apiv1.FillQuestion{Waves: settings.Steps, Tests: settings.Tests, Prefixes: []string{"/app"}}
 				mayRead := func(string) bool { return true }
 				answer, err := witness.memory.withStop(o.Store, answerFill(witness.states(), q, mayRead), q, mayRead)
-				if err != nil {
-					return nil, err
-				}
-				return proto.Marshal(&apiv1.HostReport{Wave: answer})
+				return &apiv1.HostAnswer{Answer: &apiv1.HostAnswer_Fill{Fill: answer}}, err
 			}
 			gate := newWaves(o, filepath.Join(t.TempDir(), "waves")).newGate("", settings)
 			stopped := stop{Host: gate.place(o.Store.Self()), Steps: settings.Steps, Tests: settings.Tests, Change: savedChangeOf(change)}

@@ -105,20 +105,24 @@ func oneOfEachWrite(change []mirror.Planned) (writes []mirror.Planned) {
 func (g *waveGate) askWrites(ctx context.Context, host record.PublicKey, prefixes []string, writes []mirror.Planned) (a wave.Answer, has bool, err error) {
 	ctx, cancel := g.forQuestion(ctx, host)
 	defer cancel()
-	q := g.pageQuestion(writes)
-	q.Own, q.OwnPrefixes, q.Change = q.GetChange(), prefixes, nil
+	page := g.pageQuestion(writes)
+	q := &apiv1.WritesQuestion{
+		Waves: page.GetWaves(), Writes: page.GetChange(), Prefixes: prefixes,
+		Tests: page.GetTests(), Template: page.GetTemplate(), Definition: page.GetDefinition(), Aside: page.GetAside(),
+	}
 	numbered, paths := slices.Clone(writes), map[string]string{}
-	for i, v := range q.GetOwn() {
+	for i, v := range q.GetWrites() {
 		v.Path = "/" + strconv.Itoa(i)
 		numbered[i].Path, paths[v.GetPath()] = v.GetPath(), writes[i].Path
 	}
-	report, err := g.send(ctx, host, q)
-	if err != nil || report.GetWave() == nil {
+	answer, err := g.Ask(ctx, host, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Writes{Writes: q}})
+	if err != nil || answer.GetWrites() == nil {
 		return a, false, cmp.Or(err, errUnanswered)
 	}
-	a = answerFrom(report.GetWave(), numbered)
+	parts := answer.GetWrites().GetParts()
+	a = answerFrom(parts, numbered)
 	a.Path, a.Obstacle.Path = paths[a.Path], paths[a.Obstacle.Path]
-	return a, report.GetWave().GetOwn(), nil
+	return a, parts != nil, nil
 }
 
 // together returns the answer about a change, given the answers about two parts of it.
@@ -132,19 +136,31 @@ func together(a, b wave.Answer) wave.Answer {
 	return withPage(a, b)
 }
 
-// answerOwn answers a question about writes, for the counterparts of the asking mirror.
-func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.WaveAnswer, error) {
-	writes, err := waitingOf(q.GetOwn())
-	if err != nil || max(len(writes), len(q.GetOwnPrefixes())) > wavesPaths {
-		return nil, cmp.Or(err, errors.New("too many writes"))
+// AnswerWrites implements hostquestion.Waves.
+func (s *Set) AnswerWrites(asker record.PublicKey, q *apiv1.WritesQuestion) *apiv1.WritesAnswer {
+	parts, err := s.answerOwn(asker, q)
+	if err != nil { // the question is invalid, or the agent stops: the asker asks about its paths instead
+		return &apiv1.WritesAnswer{}
+	}
+	return &apiv1.WritesAnswer{Parts: parts}
+}
+
+// answerOwn answers a question about writes, for the counterparts of the asking mirror. It returns nil if there are none.
+func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WritesQuestion) (*apiv1.WaveAnswer, error) {
+	if max(len(q.GetWrites()), len(q.GetPrefixes())) > wavesPaths {
+		return nil, errTooManyPaths
+	}
+	writes, err := waitingOf(q.GetWrites())
+	if err != nil || len(writes) == 0 {
+		return nil, cmp.Or(err, errors.New("no writes"))
 	}
 	isCounterpart := func(m state) bool {
-		named := m.hasWaves(q.GetWaves()) && slices.Contains(q.GetOwnPrefixes(), m.source())
+		named := m.hasWaves(q.GetWaves()) && slices.Contains(q.GetPrefixes(), m.source())
 		return named && len(s.waves.counterparts(m.source(), asker)) > 0 // else the asker cannot have such a mirror
 	}
 	counterparts := slices.DeleteFunc(s.states(), func(m state) bool { return !isCounterpart(m) })
 	if len(counterparts) == 0 {
-		return messageOf(wave.Answer{Kind: wave.NotParticipating}), nil
+		return nil, nil
 	}
 	parts, err := ownPartsOf(s.o.Store, counterparts[0].source(), writes)
 	if err != nil {
@@ -159,7 +175,7 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.W
 	numbers, whole := map[string]string{}, map[int]bool{} // by path; by the place of a write in the question
 	for _, p := range parts {
 		asked.change = append(asked.change, p.Planned)
-		asked.commands[p.Path], numbers[p.Path] = q.GetOwn()[p.write].GetCommand(), writes[p.write].Path
+		asked.commands[p.Path], numbers[p.Path] = q.GetWrites()[p.write].GetCommand(), writes[p.write].Path
 		whole[p.write] = true
 		if p.isReplaced() {
 			asked.replaces[p.Path] = p.written
@@ -187,9 +203,7 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WaveQuestion) (*apiv1.W
 	altered := wasRepaired || len(asked.replaces) > 0
 	a.Partial = a.Partial || len(whole) < len(writes) || altered || (a.Kind == wave.Healthy && hasRefusedAPart(mirrors, writes))
 	a.Path, a.Obstacle.Path = numbers[a.Path], numbers[a.Obstacle.Path]
-	m := messageOf(a.Answer)
-	m.Own = true
-	return m, nil
+	return messageOf(a.Answer), nil
 }
 
 // ownPart is a path of this host that a write has changed, with the version that the store shows now.

@@ -29,7 +29,7 @@ const (
 )
 
 // digestOfQuestion covers all that the answer about a change depends on.
-func digestOfQuestion(q *apiv1.WaveQuestion, holdMs int64) [sha256.Size]byte {
+func digestOfQuestion(q *apiv1.ChangeQuestion, holdMs int64) [sha256.Size]byte {
 	var b []byte
 	number := func(n int64) { b = binary.BigEndian.AppendUint64(b, uint64(n)) }
 	text := func(s string) { b = append(binary.AppendUvarint(b, uint64(len(s))), s...) }
@@ -132,12 +132,10 @@ func (g *waveGate) readsAll(host record.PublicKey, change []mirror.Planned) bool
 	return !slices.ContainsFunc(change, func(p mirror.Planned) bool { return !rights.MayReadPath(host, p.Path) })
 }
 
-// digestsOf returns those of the questions about a change, as send would send them.
+// digestsOf returns the digests of the questions that askPage sends about a change.
 func (g *waveGate) digestsOf(change []mirror.Planned) (digests [][sha256.Size]byte) {
 	for _, page := range pagesOf(change) {
-		q := g.pageQuestion(page)
-		q.Change = g.forOtherHosts(q.GetChange())
-		digests = append(digests, digestOfQuestion(q, g.turn.Hold().Milliseconds()))
+		digests = append(digests, digestOfQuestion(g.sentQuestion(page), g.turn.Hold().Milliseconds()))
 	}
 	return digests
 }

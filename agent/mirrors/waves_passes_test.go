@@ -1,14 +1,12 @@
 package mirrors
 
 import (
-	"context"
 	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -22,7 +20,7 @@ import (
 
 // handedOn is a pass before it is signed and sent to a gate.
 type handedOn struct {
-	question *apiv1.WaveQuestion
+	question *apiv1.ChangeQuestion
 	follower *apiv1.WaveFollower
 	answer   *apiv1.WaveAnswer
 	signer   *waveNetwork
@@ -82,23 +80,6 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 			if len(g.asked.passes) > 0 {
 				t.Errorf("%q: the pass does not expire", name)
 			}
-		}
-	})
-}
-
-func TestG10_PassIsKeptWithoutItsPadding(t *testing.T) {
-	t.Parallel()
-	padded := &apiv1.WavePass{}
-	padded.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, 99, protowire.BytesType), make([]byte, 1000)))
-	ask := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
-		return proto.Marshal(&apiv1.HostReport{Wave: &apiv1.WaveAnswer{News: &apiv1.WaveNews{Passes: []*apiv1.WavePass{padded}}}})
-	}
-	synctest.Test(t, func(t *testing.T) {
-		store := staging.New(worldOf(t, 0, nil).store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(t.TempDir()))
-		n := &waveNetwork{Store: store, Ask: ask}
-		report, err := n.send(t.Context(), record.PublicKey{2}, &apiv1.WaveQuestion{})
-		if kept := report.GetWave().GetNews().GetPasses(); err != nil || len(kept) != 1 || proto.Size(kept[0]) > 0 {
-			t.Errorf("the answer has %d bytes: %v", proto.Size(report), err)
 		}
 	})
 }

@@ -21,10 +21,10 @@ func pagesOf(change []mirror.Planned) [][]mirror.Planned {
 }
 
 // question returns the question about a change, with the tests that the mirror would run for it.
-func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
+func (g *waveGate) question(change []mirror.Planned) *apiv1.ChangeQuestion {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	q := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.noted.state.template, Change: waitingValues(change)}
+	q := &apiv1.ChangeQuestion{Waves: g.Steps, Tests: g.Tests, Template: g.noted.state.template, Change: waitingValues(change)}
 	q.Definition = uint64(g.noted.state.definition)
 	for _, v := range q.GetChange() {
 		v.Command = record.AnyCovers(g.noted.state.commands, v.GetPath())
@@ -34,7 +34,7 @@ func (g *waveGate) question(change []mirror.Planned) *apiv1.WaveQuestion {
 
 // withoutProof has a question accept a pass whatever tests it names. That is for a change that onlyRepeats: it inherits the verdict on
 // the files in place, and those of a first fill or an earlier release have none that proves anything. Each host would go first in turn.
-func withoutProof(q *apiv1.WaveQuestion) {
+func withoutProof(q *apiv1.ChangeQuestion) {
 	q.Tests &^= testsCheck | testsProbe
 	q.Definition = 0
 	for _, v := range q.GetChange() {

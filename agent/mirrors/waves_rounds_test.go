@@ -8,8 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
-
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/staging"
 	"syncagent/internal/record"
@@ -42,9 +40,9 @@ func TestFirstFillAsksNoMoreHostsThanNeededWhileTheyAreSlow(t *testing.T) {
 			o.Peers = func() []p2p.PeerStatus {
 				return slices.Repeat([]p2p.PeerStatus{{Peer: record.KeyOf(simKey("operator")), Member: true}}, 100)
 			}
-			o.Ask = func(ctx context.Context, _ record.PublicKey, _ []byte) ([]byte, error) {
+			o.Ask = func(ctx context.Context, _ record.PublicKey, _ *apiv1.HostQuestion) (*apiv1.HostAnswer, error) {
 				if asked.Add(1) <= answering {
-					return proto.Marshal(&apiv1.HostReport{Wave: &apiv1.WaveAnswer{Kind: apiv1.WaveAnswer_KIND_WELL}})
+					return &apiv1.HostAnswer{Answer: &apiv1.HostAnswer_Fill{Fill: &apiv1.FillAnswer{Kind: apiv1.FillAnswer_KIND_WORKS}}}, nil
 				}
 				<-ctx.Done()
 				return nil, ctx.Err()

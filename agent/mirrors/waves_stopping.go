@@ -25,9 +25,20 @@ const (
 // sayStops tells the members that this host takes no more changes, if it has any mirror with waves.
 func (s *Set) sayStops(ctx context.Context) {
 	if slices.ContainsFunc(s.states(), func(one state) bool { return one.gate != nil }) {
-		s.waves.tellConnected(context.WithoutCancel(ctx), sayStopsWait, &apiv1.WaveQuestion{Stops: true}) // a member that misses it only waits for longer
-		s.waves.tellRelayed(context.WithoutCancel(ctx), sayStopsWait, &apiv1.WaveQuestion{Stops: true})
+		notice := &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Shutdown{Shutdown: &apiv1.ShutdownNotice{}}}
+		s.waves.tellConnected(context.WithoutCancel(ctx), sayStopsWait, notice) // a member that misses it only waits for longer
+		s.waves.tellRelayed(context.WithoutCancel(ctx), sayStopsWait, notice)
 	}
+}
+
+// NoteShutdown implements hostquestion.Waves.
+func (s *Set) NoteShutdown(sender record.PublicKey) {
+	s.waves.stopping.note(sender, true, s.o.Store.AgentTime())
+}
+
+// NoteRunning implements hostquestion.Waves.
+func (s *Set) NoteRunning(sender record.PublicKey) {
+	s.waves.stopping.note(sender, false, s.o.Store.AgentTime())
 }
 
 // stopping has the hosts that have lately said that they stop. It is safe for concurrent use.
@@ -39,7 +50,7 @@ type stopping struct {
 // stopMoment is when this host heard that.
 type stopMoment struct{ local, agent time.Time }
 
-// note takes in a question. Any other one shows that the host is back: it asks before it takes a change.
+// note records whether a host stops. One that is back says so in time, because it asks before it takes a change.
 func (s *stopping) note(host record.PublicKey, stops bool, agentTime time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

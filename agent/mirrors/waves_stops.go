@@ -51,23 +51,39 @@ func (g *waveGate) announce(stopped bool) {
 	}
 	g.memory.noteStop(stop{Host: g.place(g.Store.Self()), Steps: g.Steps, Tests: g.Tests, Change: tried}, stopped)
 	g.start(func(ctx context.Context) { // one member that knows is enough
-		g.tell(ctx, func(host p2p.PeerStatus) *apiv1.WaveQuestion { return g.announcement(host.Peer, tried, stopped) })
+		g.tell(ctx, func(host p2p.PeerStatus) *apiv1.HostQuestion { return g.announcement(host.Peer, tried, stopped) })
 	})
 }
 
 // announcement returns the message for a host, with the part of the change that it may read. A host that may read none of it is
 // not told of the stop. It does hear that the mirror works, since it may hold another part of the same write.
-func (g *waveGate) announcement(host record.PublicKey, change savedChange, stopped bool) *apiv1.WaveQuestion {
-	q, rights := &apiv1.WaveQuestion{Waves: g.Steps, Tests: g.Tests, Stopped: stopped, Works: !stopped}, g.Store.Policy()
+func (g *waveGate) announcement(host record.PublicKey, change savedChange, stopped bool) *apiv1.HostQuestion {
+	rights := g.Store.Policy()
+	var readable []*apiv1.WaitingValue
 	for path, v := range change {
 		if rights.MayReadPath(host, path) {
-			q.Change = append(q.Change, &apiv1.WaitingValue{Path: path, Version: v})
+			readable = append(readable, &apiv1.WaitingValue{Path: path, Version: v})
 		}
 	}
-	if stopped && len(q.GetChange()) == 0 {
+	if stopped && len(readable) == 0 {
 		return nil
 	}
-	return q
+	notice := &apiv1.RefusalNotice{Waves: g.Steps, Tests: g.Tests, Change: g.forOtherHosts(readable), Ended: !stopped}
+	return &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Refusal{Refusal: notice}}
+}
+
+// NoteRefusal implements hostquestion.Waves. It keeps only the paths that the sender may read.
+func (s *Set) NoteRefusal(sender record.PublicKey, n *apiv1.RefusalNotice) error {
+	change, err := s.waves.changeFrom(n.GetChange(), s.readableForAsker(sender))
+	if err != nil {
+		return err
+	}
+	host := s.waves.place(sender)
+	s.waves.memory.noteStop(stop{Host: host, Steps: n.GetWaves(), Tests: n.GetTests(), Change: savedChangeOf(change)}, !n.GetEnded())
+	if n.GetEnded() {
+		s.wakeHeld(host)
+	}
+	return nil
 }
 
 // noteStop records that a host has stopped a change, or no longer does. That replaces what it said about these paths before.
@@ -88,8 +104,8 @@ func (m *waveMemory) noteStop(s stop, stopped bool) {
 
 // withStop adds to the answer to a fill the host that has stopped a change which the store still shows, if no mirror could answer.
 // A partial answer counts as none unless it holds that change back: its silence about a path does not mean that the path has passed.
-func (m *waveMemory) withStop(store staging.Store, answer *apiv1.WaveAnswer, q *apiv1.WaveQuestion, mayRead func(path string) bool) (*apiv1.WaveAnswer, error) {
-	if answer.GetKind() != apiv1.WaveAnswer_KIND_APART && !answer.GetPartial() {
+func (m *waveMemory) withStop(store staging.Store, answer *apiv1.FillAnswer, q *apiv1.FillQuestion, mayRead func(path string) bool) (*apiv1.FillAnswer, error) {
+	if answer.GetKind() != apiv1.FillAnswer_KIND_NO_MIRROR && !answer.GetPartial() {
 		return answer, nil
 	}
 	held := map[string]bool{}
@@ -112,7 +128,7 @@ func (m *waveMemory) withStop(store staging.Store, answer *apiv1.WaveAnswer, q *
 			now[path] = state.version
 		}
 		if s.Change.stands(now) {
-			return messageOf(wave.Answer{Kind: wave.NotParticipating, Obstacle: wave.Blocker{Host: s.Host, Refused: true}}), nil
+			return &apiv1.FillAnswer{Kind: apiv1.FillAnswer_KIND_NO_MIRROR, StoppedBy: s.Host[:]}, nil
 		}
 	}
 	return answer, nil

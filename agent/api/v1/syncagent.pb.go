@@ -804,6 +804,119 @@ func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61, 0}
 }
 
+type HostAnswer_None int32
+
+const (
+	HostAnswer_NONE_UNSPECIFIED HostAnswer_None = 0
+	// A notice needs no answer.
+	HostAnswer_NONE_NOTED HostAnswer_None = 1
+	// The question is invalid, or the host cannot answer it at present.
+	HostAnswer_NONE_FAILED HostAnswer_None = 2
+	// The release of the host does not know the question.
+	HostAnswer_NONE_UNKNOWN_QUESTION HostAnswer_None = 3
+)
+
+// Enum value maps for HostAnswer_None.
+var (
+	HostAnswer_None_name = map[int32]string{
+		0: "NONE_UNSPECIFIED",
+		1: "NONE_NOTED",
+		2: "NONE_FAILED",
+		3: "NONE_UNKNOWN_QUESTION",
+	}
+	HostAnswer_None_value = map[string]int32{
+		"NONE_UNSPECIFIED":      0,
+		"NONE_NOTED":            1,
+		"NONE_FAILED":           2,
+		"NONE_UNKNOWN_QUESTION": 3,
+	}
+)
+
+func (x HostAnswer_None) Enum() *HostAnswer_None {
+	p := new(HostAnswer_None)
+	*p = x
+	return p
+}
+
+func (x HostAnswer_None) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HostAnswer_None) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[13].Descriptor()
+}
+
+func (HostAnswer_None) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[13]
+}
+
+func (x HostAnswer_None) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HostAnswer_None.Descriptor instead.
+func (HostAnswer_None) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123, 0}
+}
+
+type FillAnswer_Kind int32
+
+const (
+	FillAnswer_KIND_UNSPECIFIED FillAnswer_Kind = 0
+	// No mirror there can stand for the asking one.
+	FillAnswer_KIND_NO_MIRROR FillAnswer_Kind = 1
+	FillAnswer_KIND_WORKS     FillAnswer_Kind = 2
+	// A trigger of the mirror fails.
+	FillAnswer_KIND_FAILS FillAnswer_Kind = 3
+	// The host cannot say at present what it runs.
+	FillAnswer_KIND_CANNOT_SAY FillAnswer_Kind = 4
+)
+
+// Enum value maps for FillAnswer_Kind.
+var (
+	FillAnswer_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_NO_MIRROR",
+		2: "KIND_WORKS",
+		3: "KIND_FAILS",
+		4: "KIND_CANNOT_SAY",
+	}
+	FillAnswer_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_NO_MIRROR":   1,
+		"KIND_WORKS":       2,
+		"KIND_FAILS":       3,
+		"KIND_CANNOT_SAY":  4,
+	}
+)
+
+func (x FillAnswer_Kind) Enum() *FillAnswer_Kind {
+	p := new(FillAnswer_Kind)
+	*p = x
+	return p
+}
+
+func (x FillAnswer_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (FillAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_agent_api_v1_syncagent_proto_enumTypes[14].Descriptor()
+}
+
+func (FillAnswer_Kind) Type() protoreflect.EnumType {
+	return &file_agent_api_v1_syncagent_proto_enumTypes[14]
+}
+
+func (x FillAnswer_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use FillAnswer_Kind.Descriptor instead.
+func (FillAnswer_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
+}
+
 type WaveAnswer_Kind int32
 
 const (
@@ -847,11 +960,11 @@ func (x WaveAnswer_Kind) String() string {
 }
 
 func (WaveAnswer_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[13].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[15].Descriptor()
 }
 
 func (WaveAnswer_Kind) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[13]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[15]
 }
 
 func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
@@ -860,7 +973,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159, 0}
 }
 
 type LockRequest_Need int32
@@ -903,11 +1016,11 @@ func (x LockRequest_Need) String() string {
 }
 
 func (LockRequest_Need) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_api_v1_syncagent_proto_enumTypes[14].Descriptor()
+	return file_agent_api_v1_syncagent_proto_enumTypes[16].Descriptor()
 }
 
 func (LockRequest_Need) Type() protoreflect.EnumType {
-	return &file_agent_api_v1_syncagent_proto_enumTypes[14]
+	return &file_agent_api_v1_syncagent_proto_enumTypes[16]
 }
 
 func (x LockRequest_Need) Number() protoreflect.EnumNumber {
@@ -916,7 +1029,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -2669,7 +2782,7 @@ type FileUse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Their places in the question, from 0.
 	Paths []uint32 `protobuf:"varint,1,rep,packed,name=paths,proto3" json:"paths,omitempty"`
-	// As in WaveQuestion, but with a command only if one runs for these paths.
+	// As in ChangeQuestion, but with a command only if one runs for these paths.
 	Tests    uint32 `protobuf:"varint,2,opt,name=tests,proto3" json:"tests,omitempty"`
 	Template string `protobuf:"bytes,3,opt,name=template,proto3" json:"template,omitempty"`
 	// Its files take the steps of rollouts.
@@ -9965,9 +10078,9 @@ type HostReport struct {
 	SplayMs int64 `protobuf:"varint,10,opt,name=splay_ms,json=splayMs,proto3" json:"splay_ms,omitempty"`
 	// Where it serves the API by TLS, as https://HOST:PORT. Empty: it does not, or its certificate names no host.
 	Api string `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`
-	// The answer to a WaveQuestion, in place of all other fields.
+	// Only for 0.10.0: the answer to a WaveQuestion, in place of all other fields.
 	Wave *WaveAnswer `protobuf:"bytes,12,opt,name=wave,proto3" json:"wave,omitempty"`
-	// Likewise the answer to a DeletesQuestion. Absent: the host cannot say.
+	// Likewise the answer to WaveQuestion.deletes. Absent: the host cannot say.
 	Deletes *DeletesAnswer `protobuf:"bytes,13,opt,name=deletes,proto3" json:"deletes,omitempty"`
 	// Peer IDs of the admins that it trusts now. Empty: its release follows no handover.
 	Admins []string `protobuf:"bytes,20,rep,name=admins,proto3" json:"admins,omitempty"`
@@ -9992,7 +10105,7 @@ type HostReport struct {
 	LostS map[uint64]uint32 `protobuf:"bytes,60,rep,name=lost_s,json=lostS,proto3" json:"lost_s,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The prefixes of the first 50 mirrors with probe_fails. One that the receiver may not read is empty.
 	FailingProbes []string `protobuf:"bytes,80,rep,name=failing_probes,json=failingProbes,proto3" json:"failing_probes,omitempty"`
-	// The answer to an ErasureQuestion, in place of all other fields. Absent: the host's release knows no erasures.
+	// Only for 0.10.0: the answer to WaveQuestion.erasure, in place of all other fields. Absent: the host's release knows no erasures.
 	Erasure *ErasureAnswer `protobuf:"bytes,90,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	// As in StatusResponse. Hosts with the same digest may count different numbers of blocks. Empty: its release does not say.
 	BlockDigest string `protobuf:"bytes,100,opt,name=block_digest,json=blockDigest,proto3" json:"block_digest,omitempty"`
@@ -10002,7 +10115,7 @@ type HostReport struct {
 	LockWaits []*LockWait `protobuf:"bytes,121,rep,name=lock_waits,json=lockWaits,proto3" json:"lock_waits,omitempty"`
 	// Of the agent's code, which the version of a program that embeds it does not show. 0: too old. 1: 0.10.0.
 	Revision uint32 `protobuf:"varint,122,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The answer to WaveQuestion.modes_of, one for each path, in place of all other fields. Empty: the host's release does not say.
+	// Only for 0.10.0: the answer to WaveQuestion.modes_of, one for each path, in place of all other fields. Empty: the host's release does not say.
 	Modes         []*PathMode `protobuf:"bytes,130,rep,name=modes,proto3" json:"modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10384,7 +10497,1267 @@ func (x *StoppedMirror) GetRefused() bool {
 	return false
 }
 
-// WaveQuestion asks a member whether its mirrors have run a change. Only between members.
+// HostQuestion is what one member asks or tells another. Only between members.
+type HostQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Question:
+	//
+	//	*HostQuestion_Change
+	//	*HostQuestion_Writes
+	//	*HostQuestion_Fill
+	//	*HostQuestion_Activity
+	//	*HostQuestion_Uses
+	//	*HostQuestion_Deletes
+	//	*HostQuestion_Erasure
+	//	*HostQuestion_Modes
+	//	*HostQuestion_Refusal
+	//	*HostQuestion_News
+	//	*HostQuestion_Shutdown
+	//	*HostQuestion_Left
+	Question      isHostQuestion_Question `protobuf_oneof:"question"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostQuestion) Reset() {
+	*x = HostQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostQuestion) ProtoMessage() {}
+
+func (x *HostQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostQuestion.ProtoReflect.Descriptor instead.
+func (*HostQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+}
+
+func (x *HostQuestion) GetQuestion() isHostQuestion_Question {
+	if x != nil {
+		return x.Question
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetChange() *ChangeQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Change); ok {
+			return x.Change
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetWrites() *WritesQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Writes); ok {
+			return x.Writes
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetFill() *FillQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Fill); ok {
+			return x.Fill
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetActivity() *ActivityQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Activity); ok {
+			return x.Activity
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetUses() *UsesQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Uses); ok {
+			return x.Uses
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetDeletes() *DeletesQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Deletes); ok {
+			return x.Deletes
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetErasure() *ErasureQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Erasure); ok {
+			return x.Erasure
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetModes() *ModesQuestion {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Modes); ok {
+			return x.Modes
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetRefusal() *RefusalNotice {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Refusal); ok {
+			return x.Refusal
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetNews() *NewsNotice {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_News); ok {
+			return x.News
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetShutdown() *ShutdownNotice {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Shutdown); ok {
+			return x.Shutdown
+		}
+	}
+	return nil
+}
+
+func (x *HostQuestion) GetLeft() *LeftNotice {
+	if x != nil {
+		if x, ok := x.Question.(*HostQuestion_Left); ok {
+			return x.Left
+		}
+	}
+	return nil
+}
+
+type isHostQuestion_Question interface {
+	isHostQuestion_Question()
+}
+
+type HostQuestion_Change struct {
+	Change *ChangeQuestion `protobuf:"bytes,201,opt,name=change,proto3,oneof"`
+}
+
+type HostQuestion_Writes struct {
+	Writes *WritesQuestion `protobuf:"bytes,202,opt,name=writes,proto3,oneof"`
+}
+
+type HostQuestion_Fill struct {
+	Fill *FillQuestion `protobuf:"bytes,203,opt,name=fill,proto3,oneof"`
+}
+
+type HostQuestion_Activity struct {
+	Activity *ActivityQuestion `protobuf:"bytes,204,opt,name=activity,proto3,oneof"`
+}
+
+type HostQuestion_Uses struct {
+	Uses *UsesQuestion `protobuf:"bytes,205,opt,name=uses,proto3,oneof"`
+}
+
+type HostQuestion_Deletes struct {
+	Deletes *DeletesQuestion `protobuf:"bytes,206,opt,name=deletes,proto3,oneof"`
+}
+
+type HostQuestion_Erasure struct {
+	Erasure *ErasureQuestion `protobuf:"bytes,207,opt,name=erasure,proto3,oneof"`
+}
+
+type HostQuestion_Modes struct {
+	Modes *ModesQuestion `protobuf:"bytes,208,opt,name=modes,proto3,oneof"`
+}
+
+type HostQuestion_Refusal struct {
+	// Notices are answered with NONE_NOTED.
+	Refusal *RefusalNotice `protobuf:"bytes,221,opt,name=refusal,proto3,oneof"`
+}
+
+type HostQuestion_News struct {
+	News *NewsNotice `protobuf:"bytes,222,opt,name=news,proto3,oneof"`
+}
+
+type HostQuestion_Shutdown struct {
+	Shutdown *ShutdownNotice `protobuf:"bytes,223,opt,name=shutdown,proto3,oneof"`
+}
+
+type HostQuestion_Left struct {
+	Left *LeftNotice `protobuf:"bytes,224,opt,name=left,proto3,oneof"`
+}
+
+func (*HostQuestion_Change) isHostQuestion_Question() {}
+
+func (*HostQuestion_Writes) isHostQuestion_Question() {}
+
+func (*HostQuestion_Fill) isHostQuestion_Question() {}
+
+func (*HostQuestion_Activity) isHostQuestion_Question() {}
+
+func (*HostQuestion_Uses) isHostQuestion_Question() {}
+
+func (*HostQuestion_Deletes) isHostQuestion_Question() {}
+
+func (*HostQuestion_Erasure) isHostQuestion_Question() {}
+
+func (*HostQuestion_Modes) isHostQuestion_Question() {}
+
+func (*HostQuestion_Refusal) isHostQuestion_Question() {}
+
+func (*HostQuestion_News) isHostQuestion_Question() {}
+
+func (*HostQuestion_Shutdown) isHostQuestion_Question() {}
+
+func (*HostQuestion_Left) isHostQuestion_Question() {}
+
+// HostAnswer has the field with the name of the question, or none.
+type HostAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Answer:
+	//
+	//	*HostAnswer_None_
+	//	*HostAnswer_Change
+	//	*HostAnswer_Writes
+	//	*HostAnswer_Fill
+	//	*HostAnswer_Activity
+	//	*HostAnswer_Uses
+	//	*HostAnswer_Deletes
+	//	*HostAnswer_Erasure
+	//	*HostAnswer_Modes
+	Answer        isHostAnswer_Answer `protobuf_oneof:"answer"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostAnswer) Reset() {
+	*x = HostAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostAnswer) ProtoMessage() {}
+
+func (x *HostAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostAnswer.ProtoReflect.Descriptor instead.
+func (*HostAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *HostAnswer) GetAnswer() isHostAnswer_Answer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetNone() HostAnswer_None {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_None_); ok {
+			return x.None
+		}
+	}
+	return HostAnswer_NONE_UNSPECIFIED
+}
+
+func (x *HostAnswer) GetChange() *WaveAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Change); ok {
+			return x.Change
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetWrites() *WritesAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Writes); ok {
+			return x.Writes
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetFill() *FillAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Fill); ok {
+			return x.Fill
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetActivity() *ActivityAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Activity); ok {
+			return x.Activity
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetUses() *FileUses {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Uses); ok {
+			return x.Uses
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetDeletes() *DeletesAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Deletes); ok {
+			return x.Deletes
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetErasure() *ErasureAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Erasure); ok {
+			return x.Erasure
+		}
+	}
+	return nil
+}
+
+func (x *HostAnswer) GetModes() *ModesAnswer {
+	if x != nil {
+		if x, ok := x.Answer.(*HostAnswer_Modes); ok {
+			return x.Modes
+		}
+	}
+	return nil
+}
+
+type isHostAnswer_Answer interface {
+	isHostAnswer_Answer()
+}
+
+type HostAnswer_None_ struct {
+	None HostAnswer_None `protobuf:"varint,200,opt,name=none,proto3,enum=syncagent.v1.HostAnswer_None,oneof"`
+}
+
+type HostAnswer_Change struct {
+	Change *WaveAnswer `protobuf:"bytes,201,opt,name=change,proto3,oneof"`
+}
+
+type HostAnswer_Writes struct {
+	Writes *WritesAnswer `protobuf:"bytes,202,opt,name=writes,proto3,oneof"`
+}
+
+type HostAnswer_Fill struct {
+	Fill *FillAnswer `protobuf:"bytes,203,opt,name=fill,proto3,oneof"`
+}
+
+type HostAnswer_Activity struct {
+	Activity *ActivityAnswer `protobuf:"bytes,204,opt,name=activity,proto3,oneof"`
+}
+
+type HostAnswer_Uses struct {
+	Uses *FileUses `protobuf:"bytes,205,opt,name=uses,proto3,oneof"`
+}
+
+type HostAnswer_Deletes struct {
+	Deletes *DeletesAnswer `protobuf:"bytes,206,opt,name=deletes,proto3,oneof"`
+}
+
+type HostAnswer_Erasure struct {
+	Erasure *ErasureAnswer `protobuf:"bytes,207,opt,name=erasure,proto3,oneof"`
+}
+
+type HostAnswer_Modes struct {
+	Modes *ModesAnswer `protobuf:"bytes,208,opt,name=modes,proto3,oneof"`
+}
+
+func (*HostAnswer_None_) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Change) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Writes) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Fill) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Activity) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Uses) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Deletes) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Erasure) isHostAnswer_Answer() {}
+
+func (*HostAnswer_Modes) isHostAnswer_Answer() {}
+
+// ChangeQuestion asks a member whether its mirrors have run a change.
+type ChangeQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only mirrors with the same steps answer.
+	Waves []string `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	// The newest version first; at most 256, of which the last is the oldest. The version is never empty: a delete has one, too.
+	Change []*WaitingValue `protobuf:"bytes,2,rep,name=change,proto3" json:"change,omitempty"`
+	// What the asking mirror is and tests a change with, as a sum of WaveTest. The success of a mirror with less does not count.
+	Tests uint32 `protobuf:"varint,3,opt,name=tests,proto3" json:"tests,omitempty"`
+	// Digest of the asking mirror's template. The success of another template does not count.
+	Template string `protobuf:"bytes,4,opt,name=template,proto3" json:"template,omitempty"`
+	// The definition of the asking mirror, as progress.Definition; 0: it does not say.
+	Definition uint64 `protobuf:"fixed64,5,opt,name=definition,proto3" json:"definition,omitempty"`
+	// The asking mirror holds a stopped change, and has set these values aside to try them without it.
+	Aside bool `protobuf:"varint,6,opt,name=aside,proto3" json:"aside,omitempty"`
+	// Only in a network of more than 65 members.
+	Follower      *WaveFollower `protobuf:"bytes,7,opt,name=follower,proto3" json:"follower,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeQuestion) Reset() {
+	*x = ChangeQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeQuestion) ProtoMessage() {}
+
+func (x *ChangeQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeQuestion.ProtoReflect.Descriptor instead.
+func (*ChangeQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *ChangeQuestion) GetWaves() []string {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *ChangeQuestion) GetChange() []*WaitingValue {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *ChangeQuestion) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *ChangeQuestion) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *ChangeQuestion) GetDefinition() uint64 {
+	if x != nil {
+		return x.Definition
+	}
+	return 0
+}
+
+func (x *ChangeQuestion) GetAside() bool {
+	if x != nil {
+		return x.Aside
+	}
+	return false
+}
+
+func (x *ChangeQuestion) GetFollower() *WaveFollower {
+	if x != nil {
+		return x.Follower
+	}
+	return nil
+}
+
+// WritesQuestion is asked by a mirror whose prefix has the name of its host. The member answers for its own parts of the same writes.
+type WritesQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ChangeQuestion.
+	Waves []string `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	// One version of each write that waits; 1 to 256. Their paths are only numbers.
+	Writes []*WaitingValue `protobuf:"bytes,2,rep,name=writes,proto3" json:"writes,omitempty"`
+	// These four are as in ChangeQuestion.
+	Tests      uint32 `protobuf:"varint,3,opt,name=tests,proto3" json:"tests,omitempty"`
+	Template   string `protobuf:"bytes,4,opt,name=template,proto3" json:"template,omitempty"`
+	Definition uint64 `protobuf:"fixed64,5,opt,name=definition,proto3" json:"definition,omitempty"`
+	Aside      bool   `protobuf:"varint,6,opt,name=aside,proto3" json:"aside,omitempty"`
+	// Only a mirror with one of these prefixes answers. At most 256.
+	Prefixes      []string `protobuf:"bytes,7,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WritesQuestion) Reset() {
+	*x = WritesQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WritesQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WritesQuestion) ProtoMessage() {}
+
+func (x *WritesQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WritesQuestion.ProtoReflect.Descriptor instead.
+func (*WritesQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *WritesQuestion) GetWaves() []string {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *WritesQuestion) GetWrites() []*WaitingValue {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *WritesQuestion) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *WritesQuestion) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *WritesQuestion) GetDefinition() uint64 {
+	if x != nil {
+		return x.Definition
+	}
+	return 0
+}
+
+func (x *WritesQuestion) GetAside() bool {
+	if x != nil {
+		return x.Aside
+	}
+	return false
+}
+
+func (x *WritesQuestion) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+type WritesAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its paths are the numbers of the question. Absent: no mirror with one of the prefixes can answer.
+	Parts         *WaveAnswer `protobuf:"bytes,1,opt,name=parts,proto3" json:"parts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WritesAnswer) Reset() {
+	*x = WritesAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WritesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WritesAnswer) ProtoMessage() {}
+
+func (x *WritesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WritesAnswer.ProtoReflect.Descriptor instead.
+func (*WritesAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+}
+
+func (x *WritesAnswer) GetParts() *WaveAnswer {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+// FillQuestion is asked by a new mirror: where do the files below some prefixes differ from the store?
+type FillQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These two are as in ChangeQuestion.
+	Waves []string `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	Tests uint32   `protobuf:"varint,2,opt,name=tests,proto3" json:"tests,omitempty"`
+	// At most 256.
+	Prefixes []string `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	// Which of these paths have the mirrors that answer really run? At most 256.
+	UsesOf        []string `protobuf:"bytes,4,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FillQuestion) Reset() {
+	*x = FillQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FillQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FillQuestion) ProtoMessage() {}
+
+func (x *FillQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FillQuestion.ProtoReflect.Descriptor instead.
+func (*FillQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *FillQuestion) GetWaves() []string {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *FillQuestion) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *FillQuestion) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *FillQuestion) GetUsesOf() []string {
+	if x != nil {
+		return x.UsesOf
+	}
+	return nil
+}
+
+type FillAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  FillAnswer_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=syncagent.v1.FillAnswer_Kind" json:"kind,omitempty"`
+	// The mirrors that answer do not cover the prefixes.
+	Partial bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	// With WORKS or FAILS: the values whose last good version is the one in had.
+	Behind []*WaitingValue `protobuf:"bytes,3,rep,name=behind,proto3" json:"behind,omitempty"`
+	// With WORKS or FAILS: the mirrors that answer and have the asker's tests, with the paths of uses_of that they have run.
+	Uses *FileUses `protobuf:"bytes,4,opt,name=uses,proto3" json:"uses,omitempty"`
+	// With NO_MIRROR: the place in the order of a host that has said that it stopped a change below the prefixes.
+	StoppedBy     []byte `protobuf:"bytes,5,opt,name=stopped_by,json=stoppedBy,proto3" json:"stopped_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FillAnswer) Reset() {
+	*x = FillAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FillAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FillAnswer) ProtoMessage() {}
+
+func (x *FillAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FillAnswer.ProtoReflect.Descriptor instead.
+func (*FillAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+}
+
+func (x *FillAnswer) GetKind() FillAnswer_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return FillAnswer_KIND_UNSPECIFIED
+}
+
+func (x *FillAnswer) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *FillAnswer) GetBehind() []*WaitingValue {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *FillAnswer) GetUses() *FileUses {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
+func (x *FillAnswer) GetStoppedBy() []byte {
+	if x != nil {
+		return x.StoppedBy
+	}
+	return nil
+}
+
+// ActivityQuestion asks why some paths wait for other hosts, and what the mirrors do with them.
+type ActivityQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 256.
+	Paths         []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityQuestion) Reset() {
+	*x = ActivityQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityQuestion) ProtoMessage() {}
+
+func (x *ActivityQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityQuestion.ProtoReflect.Descriptor instead.
+func (*ActivityQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+}
+
+func (x *ActivityQuestion) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+type ActivityAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why one of the paths waits. Absent: none does.
+	Reason        *Reason         `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Activity      *MirrorActivity `protobuf:"bytes,2,opt,name=activity,proto3" json:"activity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityAnswer) Reset() {
+	*x = ActivityAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityAnswer) ProtoMessage() {}
+
+func (x *ActivityAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityAnswer.ProtoReflect.Descriptor instead.
+func (*ActivityAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+}
+
+func (x *ActivityAnswer) GetReason() *Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+func (x *ActivityAnswer) GetActivity() *MirrorActivity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+// UsesQuestion asks how the mirrors and templates of a member use some paths.
+type UsesQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 256. An empty one only keeps the places of the others.
+	Paths         []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsesQuestion) Reset() {
+	*x = UsesQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsesQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsesQuestion) ProtoMessage() {}
+
+func (x *UsesQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsesQuestion.ProtoReflect.Descriptor instead.
+func (*UsesQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+}
+
+func (x *UsesQuestion) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+// ModesQuestion asks which modes puts to some paths would keep.
+type ModesQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 256.
+	Paths         []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModesQuestion) Reset() {
+	*x = ModesQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModesQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModesQuestion) ProtoMessage() {}
+
+func (x *ModesQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModesQuestion.ProtoReflect.Descriptor instead.
+func (*ModesQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+}
+
+func (x *ModesQuestion) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+type ModesAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each path.
+	Modes         []*PathMode `protobuf:"bytes,1,rep,name=modes,proto3" json:"modes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModesAnswer) Reset() {
+	*x = ModesAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModesAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModesAnswer) ProtoMessage() {}
+
+func (x *ModesAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModesAnswer.ProtoReflect.Descriptor instead.
+func (*ModesAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+}
+
+func (x *ModesAnswer) GetModes() []*PathMode {
+	if x != nil {
+		return x.Modes
+	}
+	return nil
+}
+
+// RefusalNotice says that a mirror of the sender has refused a change.
+type RefusalNotice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These two are as in ChangeQuestion.
+	Waves []string `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	Tests uint32   `protobuf:"varint,2,opt,name=tests,proto3" json:"tests,omitempty"`
+	// The part of the change that the receiver may read; at most 256.
+	Change []*WaitingValue `protobuf:"bytes,3,rep,name=change,proto3" json:"change,omitempty"`
+	// The refusal is over: the mirror works after all.
+	Ended         bool `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusalNotice) Reset() {
+	*x = RefusalNotice{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusalNotice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusalNotice) ProtoMessage() {}
+
+func (x *RefusalNotice) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusalNotice.ProtoReflect.Descriptor instead.
+func (*RefusalNotice) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+}
+
+func (x *RefusalNotice) GetWaves() []string {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *RefusalNotice) GetTests() uint32 {
+	if x != nil {
+		return x.Tests
+	}
+	return 0
+}
+
+func (x *RefusalNotice) GetChange() []*WaitingValue {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *RefusalNotice) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+// NewsNotice says that the sender has other news about a change. See WaveFollower.follows.
+type NewsNotice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         []byte                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewsNotice) Reset() {
+	*x = NewsNotice{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewsNotice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewsNotice) ProtoMessage() {}
+
+func (x *NewsNotice) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewsNotice.ProtoReflect.Descriptor instead.
+func (*NewsNotice) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+}
+
+func (x *NewsNotice) GetTopic() []byte {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+// ShutdownNotice says that the agent of the sender is being stopped, and takes no more changes.
+type ShutdownNotice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownNotice) Reset() {
+	*x = ShutdownNotice{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownNotice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownNotice) ProtoMessage() {}
+
+func (x *ShutdownNotice) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownNotice.ProtoReflect.Descriptor instead.
+func (*ShutdownNotice) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+}
+
+// LeftNotice says that `syncagent leave` has succeeded on the sender, which repeats this until its agent ends.
+type LeftNotice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftNotice) Reset() {
+	*x = LeftNotice{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftNotice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftNotice) ProtoMessage() {}
+
+func (x *LeftNotice) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftNotice.ProtoReflect.Descriptor instead.
+func (*LeftNotice) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+}
+
+// WaveQuestion is the form in which hosts of 0.10.0 send and read every HostQuestion. They answer with a HostReport.
 type WaveQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only mirrors with the same steps answer.
@@ -10425,15 +11798,17 @@ type WaveQuestion struct {
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
 	// In place of a change: the writes that wait below a prefix with the asker's name, one version for each. Their paths are only numbers.
 	// The host answers for its own parts of these writes, in a mirror with one of own_prefixes. At most 256 of each.
-	Own           []*WaitingValue `protobuf:"bytes,147,rep,name=own,proto3" json:"own,omitempty"`
-	OwnPrefixes   []string        `protobuf:"bytes,148,rep,name=own_prefixes,json=ownPrefixes,proto3" json:"own_prefixes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Own         []*WaitingValue `protobuf:"bytes,147,rep,name=own,proto3" json:"own,omitempty"`
+	OwnPrefixes []string        `protobuf:"bytes,148,rep,name=own_prefixes,json=ownPrefixes,proto3" json:"own_prefixes,omitempty"`
+	// The asker is later than 0.10.0, and wants a HostAnswer in place of a HostReport.
+	WantsHostAnswer bool `protobuf:"varint,149,opt,name=wants_host_answer,json=wantsHostAnswer,proto3" json:"wants_host_answer,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10445,7 +11820,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10458,7 +11833,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -10601,6 +11976,13 @@ func (x *WaveQuestion) GetOwnPrefixes() []string {
 	return nil
 }
 
+func (x *WaveQuestion) GetWantsHostAnswer() bool {
+	if x != nil {
+		return x.WantsHostAnswer
+	}
+	return false
+}
+
 // WaveFollower asks for what lets a host wait without asking the first hosts.
 type WaveFollower struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10612,7 +11994,7 @@ type WaveFollower struct {
 	// The number of passes that the asker has. A host that has no more than that sends none.
 	Passes  uint32 `protobuf:"varint,3,opt,name=passes,proto3" json:"passes,omitempty"`
 	HasRoll bool   `protobuf:"varint,4,opt,name=has_roll,json=hasRoll,proto3" json:"has_roll,omitempty"`
-	// The asker relies on the news. If they are outdated within 15 seconds, it wants a message with news_about.
+	// The asker relies on the news. If they are outdated within 15 seconds, it wants a NewsNotice.
 	Follows       bool `protobuf:"varint,5,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10620,7 +12002,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10632,7 +12014,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10645,7 +12027,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -10700,7 +12082,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10712,7 +12094,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10725,7 +12107,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -10778,7 +12160,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10790,7 +12172,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10803,7 +12185,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -10875,7 +12257,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10887,7 +12269,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10900,7 +12282,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -10931,7 +12313,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10943,7 +12325,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10956,7 +12338,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -10991,7 +12373,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11003,7 +12385,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11016,7 +12398,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -11045,7 +12427,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11057,7 +12439,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11070,7 +12452,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -11114,7 +12496,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11126,7 +12508,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11139,7 +12521,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -11222,7 +12604,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11234,7 +12616,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11247,7 +12629,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -11265,7 +12647,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11277,7 +12659,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11290,7 +12672,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 type OrdersRequest struct {
@@ -11301,7 +12683,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11313,7 +12695,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11326,7 +12708,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 // OrdersResponse is one order.
@@ -11346,7 +12728,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11358,7 +12740,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11371,7 +12753,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -11420,7 +12802,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11432,7 +12814,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11445,7 +12827,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -11478,7 +12860,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11490,7 +12872,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11503,7 +12885,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -11547,7 +12929,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11559,7 +12941,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11572,7 +12954,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -11616,7 +12998,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11628,7 +13010,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11641,7 +13023,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -11673,7 +13055,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11685,7 +13067,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11698,7 +13080,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -11735,7 +13117,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11747,7 +13129,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11760,7 +13142,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -11797,7 +13179,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11809,7 +13191,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11822,7 +13204,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -11852,7 +13234,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11864,7 +13246,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11877,7 +13259,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -11894,7 +13276,7 @@ func (x *DeletesAnswer) GetStates() []byte {
 	return nil
 }
 
-// WaveAnswer is wave.Answer, whose comments say what the fields mean.
+// WaveAnswer says how far a host is with a change. It is wave.Answer, whose comments say what the fields mean.
 type WaveAnswer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Kind    WaveAnswer_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=syncagent.v1.WaveAnswer_Kind" json:"kind,omitempty"`
@@ -11904,28 +13286,28 @@ type WaveAnswer struct {
 	ForMs   int64                  `protobuf:"varint,5,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
 	Hosts   uint32                 `protobuf:"varint,6,opt,name=hosts,proto3" json:"hosts,omitempty"`
 	Queued  bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
-	// To a question with prefixes, with the kind APART: a host that has said that it stopped a change there.
+	// The host that keeps the change waiting there. To a WaveQuestion with prefixes: FillAnswer.stopped_by.
 	Obstacle *WaveObstacle `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
-	// To a question with prefixes, with the kind WELL or REFUSED: the values whose last good version is the one in had.
+	// Only for 0.10.0: FillAnswer.behind.
 	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
 	// Of a refusal, as progress.FailureKind.
 	Grounds uint32 `protobuf:"varint,11,opt,name=grounds,proto3" json:"grounds,omitempty"`
-	// To a question with a change: the host has no mirror with these waves, so its answer about other paths would be the same.
+	// The host has no mirror with these waves, so its answer about other paths would be the same.
 	NoMirror bool `protobuf:"varint,40,opt,name=no_mirror,json=noMirror,proto3" json:"no_mirror,omitempty"`
-	// To a question with a change: the paths whose versions have passed there, and have run for the hold.
+	// The paths whose versions have passed there, and have run for the hold.
 	Passed []string `protobuf:"bytes,41,rep,name=passed,proto3" json:"passed,omitempty"`
 	// To a question with a follower.
 	Signature *WaveSignature `protobuf:"bytes,50,opt,name=signature,proto3" json:"signature,omitempty"`
 	News      *WaveNews      `protobuf:"bytes,51,opt,name=news,proto3" json:"news,omitempty"`
-	// To a question with why.
+	// Only for 0.10.0: ActivityAnswer.activity.
 	Activity *MirrorActivity `protobuf:"bytes,70,opt,name=activity,proto3" json:"activity,omitempty"`
-	// To a question with uses_of. To one with prefixes: the mirrors that answer and have the asker's tests, with the paths that they have run.
+	// Only for 0.10.0: HostAnswer.uses, or FillAnswer.uses.
 	Uses *FileUses `protobuf:"bytes,85,opt,name=uses,proto3" json:"uses,omitempty"`
-	// To a question with a change or with own: the definition of the mirror that answers; 0: it does not say.
+	// The definition of the mirror that answers; 0: it does not say.
 	Definition uint64 `protobuf:"fixed64,146,opt,name=definition,proto3" json:"definition,omitempty"`
-	// To a question with own: the host has such a mirror.
+	// Only for 0.10.0: this message is WritesAnswer.parts.
 	Own bool `protobuf:"varint,147,opt,name=own,proto3" json:"own,omitempty"`
-	// To a question with why: the fields of fault.
+	// Only for 0.10.0: ActivityAnswer.reason, whose words are in fault.
 	Reason        *Reason `protobuf:"bytes,160,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11933,7 +13315,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11945,7 +13327,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11958,7 +13340,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -12111,7 +13493,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12123,7 +13505,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12136,7 +13518,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -12218,7 +13600,7 @@ type ReportMirrorRequest struct {
 	HoldMs int64 `protobuf:"varint,11,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 	// The change that waits.
 	Waiting []*WaitingValue `protobuf:"bytes,12,rep,name=waiting,proto3" json:"waiting,omitempty"`
-	// What the mirror tests a change with, as in WaveQuestion.
+	// What the mirror tests a change with, as in ChangeQuestion.
 	Tests uint32 `protobuf:"varint,13,opt,name=tests,proto3" json:"tests,omitempty"`
 	// Other hosts may learn what a command printed that refused a change.
 	ShareOutput bool `protobuf:"varint,14,opt,name=share_output,json=shareOutput,proto3" json:"share_output,omitempty"`
@@ -12247,7 +13629,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12259,7 +13641,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12272,7 +13654,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -12454,7 +13836,7 @@ type TrialStops struct {
 
 func (x *TrialStops) Reset() {
 	*x = TrialStops{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12466,7 +13848,7 @@ func (x *TrialStops) String() string {
 func (*TrialStops) ProtoMessage() {}
 
 func (x *TrialStops) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12479,7 +13861,7 @@ func (x *TrialStops) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrialStops.ProtoReflect.Descriptor instead.
 func (*TrialStops) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *TrialStops) GetServices() []*TrialStops_Service {
@@ -12501,7 +13883,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12513,7 +13895,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12526,7 +13908,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -12589,7 +13971,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12601,7 +13983,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12614,7 +13996,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -12761,7 +14143,7 @@ type WavePace struct {
 
 func (x *WavePace) Reset() {
 	*x = WavePace{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12773,7 +14155,7 @@ func (x *WavePace) String() string {
 func (*WavePace) ProtoMessage() {}
 
 func (x *WavePace) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12786,7 +14168,7 @@ func (x *WavePace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
 func (*WavePace) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *WavePace) GetWaves() []string {
@@ -12815,7 +14197,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12827,7 +14209,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12840,7 +14222,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -12875,7 +14257,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12887,7 +14269,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12900,7 +14282,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -12952,7 +14334,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12964,7 +14346,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12977,7 +14359,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -13042,7 +14424,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13054,7 +14436,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13067,7 +14449,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -13101,7 +14483,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13113,7 +14495,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13126,7 +14508,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -13180,7 +14562,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13192,7 +14574,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13205,7 +14587,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -13253,7 +14635,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13265,7 +14647,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13278,7 +14660,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -13311,7 +14693,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13323,7 +14705,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13336,7 +14718,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Conflict) GetPath() string {
@@ -13412,7 +14794,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13424,7 +14806,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13437,7 +14819,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -13483,7 +14865,7 @@ type WaitingValue struct {
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Of the value in the file now; empty: there is none.
 	Had string `protobuf:"bytes,3,opt,name=had,proto3" json:"had,omitempty"`
-	// In a WaveQuestion: the asking mirror runs on_change or a trigger after a change of this path.
+	// In a ChangeQuestion or WritesQuestion: the asking mirror runs on_change or a trigger after a change of this path.
 	Command bool `protobuf:"varint,4,opt,name=command,proto3" json:"command,omitempty"`
 	// Only between hosts, for a value with a TTL: the SHA-256 of its mode and bytes. Each host may know another version of a renewed value.
 	Content       []byte `protobuf:"bytes,10,opt,name=content,proto3" json:"content,omitempty"`
@@ -13493,7 +14875,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13505,7 +14887,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13518,7 +14900,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -13577,7 +14959,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13589,7 +14971,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13602,7 +14984,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -13688,7 +15070,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13700,7 +15082,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13713,7 +15095,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -13835,7 +15217,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13847,7 +15229,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13860,7 +15242,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -13926,7 +15308,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13938,7 +15320,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13951,7 +15333,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -13991,7 +15373,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14003,7 +15385,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14016,7 +15398,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -14060,7 +15442,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14072,7 +15454,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14085,7 +15467,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -14132,7 +15514,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14144,7 +15526,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14157,7 +15539,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -14245,7 +15627,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14257,7 +15639,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14270,7 +15652,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -14342,7 +15724,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14354,7 +15736,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14367,7 +15749,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -14504,7 +15886,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14516,7 +15898,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14529,7 +15911,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{185}
 }
 
 type WaitingResponse struct {
@@ -14542,7 +15924,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14554,7 +15936,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14567,7 +15949,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -14592,7 +15974,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14604,7 +15986,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14617,7 +15999,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -14658,7 +16040,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14670,7 +16052,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14717,7 +16099,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14729,7 +16111,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14820,7 +16202,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14832,7 +16214,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14965,7 +16347,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14977,7 +16359,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14990,7 +16372,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -15025,7 +16407,7 @@ type TrialStops_Service struct {
 
 func (x *TrialStops_Service) Reset() {
 	*x = TrialStops_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15037,7 +16419,7 @@ func (x *TrialStops_Service) String() string {
 func (*TrialStops_Service) ProtoMessage() {}
 
 func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15050,7 +16432,7 @@ func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrialStops_Service.ProtoReflect.Descriptor instead.
 func (*TrialStops_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162, 0}
 }
 
 func (x *TrialStops_Service) GetName() string {
@@ -15081,7 +16463,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15093,7 +16475,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15106,7 +16488,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -16014,7 +17396,105 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12!\n" +
 	"\ffiles_behind\x18\x03 \x01(\bR\vfilesBehind\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\bR\arefused\"\x99\x05\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"\xbf\x05\n" +
+	"\fHostQuestion\x127\n" +
+	"\x06change\x18\xc9\x01 \x01(\v2\x1c.syncagent.v1.ChangeQuestionH\x00R\x06change\x127\n" +
+	"\x06writes\x18\xca\x01 \x01(\v2\x1c.syncagent.v1.WritesQuestionH\x00R\x06writes\x121\n" +
+	"\x04fill\x18\xcb\x01 \x01(\v2\x1a.syncagent.v1.FillQuestionH\x00R\x04fill\x12=\n" +
+	"\bactivity\x18\xcc\x01 \x01(\v2\x1e.syncagent.v1.ActivityQuestionH\x00R\bactivity\x121\n" +
+	"\x04uses\x18\xcd\x01 \x01(\v2\x1a.syncagent.v1.UsesQuestionH\x00R\x04uses\x12:\n" +
+	"\adeletes\x18\xce\x01 \x01(\v2\x1d.syncagent.v1.DeletesQuestionH\x00R\adeletes\x12:\n" +
+	"\aerasure\x18\xcf\x01 \x01(\v2\x1d.syncagent.v1.ErasureQuestionH\x00R\aerasure\x124\n" +
+	"\x05modes\x18\xd0\x01 \x01(\v2\x1b.syncagent.v1.ModesQuestionH\x00R\x05modes\x128\n" +
+	"\arefusal\x18\xdd\x01 \x01(\v2\x1b.syncagent.v1.RefusalNoticeH\x00R\arefusal\x12/\n" +
+	"\x04news\x18\xde\x01 \x01(\v2\x18.syncagent.v1.NewsNoticeH\x00R\x04news\x12;\n" +
+	"\bshutdown\x18\xdf\x01 \x01(\v2\x1c.syncagent.v1.ShutdownNoticeH\x00R\bshutdown\x12/\n" +
+	"\x04left\x18\xe0\x01 \x01(\v2\x18.syncagent.v1.LeftNoticeH\x00R\x04leftB\n" +
+	"\n" +
+	"\bquestionJ\x05\b\x01\x10\xc8\x01\"\xde\x04\n" +
+	"\n" +
+	"HostAnswer\x124\n" +
+	"\x04none\x18\xc8\x01 \x01(\x0e2\x1d.syncagent.v1.HostAnswer.NoneH\x00R\x04none\x123\n" +
+	"\x06change\x18\xc9\x01 \x01(\v2\x18.syncagent.v1.WaveAnswerH\x00R\x06change\x125\n" +
+	"\x06writes\x18\xca\x01 \x01(\v2\x1a.syncagent.v1.WritesAnswerH\x00R\x06writes\x12/\n" +
+	"\x04fill\x18\xcb\x01 \x01(\v2\x18.syncagent.v1.FillAnswerH\x00R\x04fill\x12;\n" +
+	"\bactivity\x18\xcc\x01 \x01(\v2\x1c.syncagent.v1.ActivityAnswerH\x00R\bactivity\x12-\n" +
+	"\x04uses\x18\xcd\x01 \x01(\v2\x16.syncagent.v1.FileUsesH\x00R\x04uses\x128\n" +
+	"\adeletes\x18\xce\x01 \x01(\v2\x1b.syncagent.v1.DeletesAnswerH\x00R\adeletes\x128\n" +
+	"\aerasure\x18\xcf\x01 \x01(\v2\x1b.syncagent.v1.ErasureAnswerH\x00R\aerasure\x122\n" +
+	"\x05modes\x18\xd0\x01 \x01(\v2\x19.syncagent.v1.ModesAnswerH\x00R\x05modes\"X\n" +
+	"\x04None\x12\x14\n" +
+	"\x10NONE_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"NONE_NOTED\x10\x01\x12\x0f\n" +
+	"\vNONE_FAILED\x10\x02\x12\x19\n" +
+	"\x15NONE_UNKNOWN_QUESTION\x10\x03B\b\n" +
+	"\x06answerJ\x05\b\x01\x10\xc8\x01\"\xfa\x01\n" +
+	"\x0eChangeQuestion\x12\x14\n" +
+	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
+	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
+	"\x05tests\x18\x03 \x01(\rR\x05tests\x12\x1a\n" +
+	"\btemplate\x18\x04 \x01(\tR\btemplate\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x05 \x01(\x06R\n" +
+	"definition\x12\x14\n" +
+	"\x05aside\x18\x06 \x01(\bR\x05aside\x126\n" +
+	"\bfollower\x18\a \x01(\v2\x1a.syncagent.v1.WaveFollowerR\bfollower\"\xde\x01\n" +
+	"\x0eWritesQuestion\x12\x14\n" +
+	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
+	"\x06writes\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06writes\x12\x14\n" +
+	"\x05tests\x18\x03 \x01(\rR\x05tests\x12\x1a\n" +
+	"\btemplate\x18\x04 \x01(\tR\btemplate\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x05 \x01(\x06R\n" +
+	"definition\x12\x14\n" +
+	"\x05aside\x18\x06 \x01(\bR\x05aside\x12\x1a\n" +
+	"\bprefixes\x18\a \x03(\tR\bprefixes\">\n" +
+	"\fWritesAnswer\x12.\n" +
+	"\x05parts\x18\x01 \x01(\v2\x18.syncagent.v1.WaveAnswerR\x05parts\"o\n" +
+	"\fFillQuestion\x12\x14\n" +
+	"\x05waves\x18\x01 \x03(\tR\x05waves\x12\x14\n" +
+	"\x05tests\x18\x02 \x01(\rR\x05tests\x12\x1a\n" +
+	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x17\n" +
+	"\auses_of\x18\x04 \x03(\tR\x06usesOf\"\xbf\x02\n" +
+	"\n" +
+	"FillAnswer\x121\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.FillAnswer.KindR\x04kind\x12\x18\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\x122\n" +
+	"\x06behind\x18\x03 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12*\n" +
+	"\x04uses\x18\x04 \x01(\v2\x16.syncagent.v1.FileUsesR\x04uses\x12\x1d\n" +
+	"\n" +
+	"stopped_by\x18\x05 \x01(\fR\tstoppedBy\"e\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eKIND_NO_MIRROR\x10\x01\x12\x0e\n" +
+	"\n" +
+	"KIND_WORKS\x10\x02\x12\x0e\n" +
+	"\n" +
+	"KIND_FAILS\x10\x03\x12\x13\n" +
+	"\x0fKIND_CANNOT_SAY\x10\x04\"(\n" +
+	"\x10ActivityQuestion\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"x\n" +
+	"\x0eActivityAnswer\x12,\n" +
+	"\x06reason\x18\x01 \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\x128\n" +
+	"\bactivity\x18\x02 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"$\n" +
+	"\fUsesQuestion\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\"%\n" +
+	"\rModesQuestion\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\";\n" +
+	"\vModesAnswer\x12,\n" +
+	"\x05modes\x18\x01 \x03(\v2\x16.syncagent.v1.PathModeR\x05modes\"\x85\x01\n" +
+	"\rRefusalNotice\x12\x14\n" +
+	"\x05waves\x18\x01 \x03(\tR\x05waves\x12\x14\n" +
+	"\x05tests\x18\x02 \x01(\rR\x05tests\x122\n" +
+	"\x06change\x18\x03 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\bR\x05ended\"\"\n" +
+	"\n" +
+	"NewsNotice\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\fR\x05topic\"\x10\n" +
+	"\x0eShutdownNotice\"\f\n" +
+	"\n" +
+	"LeftNotice\"\xc6\x05\n" +
 	"\fWaveQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x122\n" +
 	"\x06change\x18\x02 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06change\x12\x14\n" +
@@ -16038,7 +17518,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"definition\x18\x92\x01 \x01(\x06R\n" +
 	"definition\x12-\n" +
 	"\x03own\x18\x93\x01 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x03own\x12\"\n" +
-	"\fown_prefixes\x18\x94\x01 \x03(\tR\vownPrefixes\"\x8a\x01\n" +
+	"\fown_prefixes\x18\x94\x01 \x03(\tR\vownPrefixes\x12+\n" +
+	"\x11wants_host_answer\x18\x95\x01 \x01(\bR\x0fwantsHostAnswer\"\x8a\x01\n" +
 	"\fWaveFollower\x12\x17\n" +
 	"\ahold_ms\x18\x01 \x01(\x03R\x06holdMs\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\fR\x05topic\x12\x16\n" +
@@ -16534,8 +18015,8 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 	return file_agent_api_v1_syncagent_proto_rawDescData
 }
 
-var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 180)
+var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -16550,488 +18031,538 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(PathMode_State)(0),                // 10: syncagent.v1.PathMode.State
 	(Verdict_Result)(0),                // 11: syncagent.v1.Verdict.Result
 	(MirrorHold_Kind)(0),               // 12: syncagent.v1.MirrorHold.Kind
-	(WaveAnswer_Kind)(0),               // 13: syncagent.v1.WaveAnswer.Kind
-	(LockRequest_Need)(0),              // 14: syncagent.v1.LockRequest.Need
-	(*Rule)(nil),                       // 15: syncagent.v1.Rule
-	(*Entry)(nil),                      // 16: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 17: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 18: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 19: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 20: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 21: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 22: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 23: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 24: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 25: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 26: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 27: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 28: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 29: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 30: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 31: syncagent.v1.HostProgress
-	(*Reason)(nil),                     // 32: syncagent.v1.Reason
-	(*FileUses)(nil),                   // 33: syncagent.v1.FileUses
-	(*FileUse)(nil),                    // 34: syncagent.v1.FileUse
-	(*MirrorActivity)(nil),             // 35: syncagent.v1.MirrorActivity
-	(*RolloutRequest)(nil),             // 36: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 37: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 38: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 39: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 40: syncagent.v1.ClockResponse
-	(*PathMode)(nil),                   // 41: syncagent.v1.PathMode
-	(*RelayRequest)(nil),               // 42: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 43: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 44: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 45: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 46: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 47: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 48: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 49: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 50: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 51: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 52: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 53: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 54: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 55: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 56: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 57: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 58: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 59: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 60: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 61: syncagent.v1.Index
-	(*Alarm)(nil),                      // 62: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 63: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 64: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 65: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 66: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 67: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 68: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 69: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 70: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 71: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 72: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 73: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 74: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 75: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 76: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 77: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 78: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 79: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 80: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 81: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 82: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 83: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 84: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 85: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 86: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 87: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 88: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 89: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 90: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 91: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 92: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 93: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 94: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 95: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 96: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 97: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 98: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 99: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 100: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 101: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 102: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 103: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 104: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 105: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 106: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 107: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 108: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 109: syncagent.v1.PathChange
-	(*Registration)(nil),               // 110: syncagent.v1.Registration
-	(*RegistrationEntry)(nil),          // 111: syncagent.v1.RegistrationEntry
-	(*DeclareRequest)(nil),             // 112: syncagent.v1.DeclareRequest
-	(*RegistrationsResponse)(nil),      // 113: syncagent.v1.RegistrationsResponse
-	(*BeatRequest)(nil),                // 114: syncagent.v1.BeatRequest
-	(*BeatResponse)(nil),               // 115: syncagent.v1.BeatResponse
-	(*AwaitResumeRequest)(nil),         // 116: syncagent.v1.AwaitResumeRequest
-	(*AwaitResumeResponse)(nil),        // 117: syncagent.v1.AwaitResumeResponse
-	(*PauseRequest)(nil),               // 118: syncagent.v1.PauseRequest
-	(*ResumeRequest)(nil),              // 119: syncagent.v1.ResumeRequest
-	(*WrittenRequest)(nil),             // 120: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 121: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 122: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 123: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 124: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 125: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 126: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 127: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 128: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 129: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 130: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 131: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 132: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 133: syncagent.v1.Host
-	(*HostReport)(nil),                 // 134: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 135: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 136: syncagent.v1.StoppedMirror
-	(*WaveQuestion)(nil),               // 137: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 138: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 139: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 140: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 141: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 142: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 143: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 144: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 145: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 146: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 147: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 148: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 149: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 150: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 151: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 152: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 153: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 154: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 155: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 156: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 157: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 158: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 159: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 160: syncagent.v1.ReportMirrorRequest
-	(*TrialStops)(nil),                 // 161: syncagent.v1.TrialStops
-	(*HeldFiles)(nil),                  // 162: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 163: syncagent.v1.MirrorState
-	(*WavePace)(nil),                   // 164: syncagent.v1.WavePace
-	(*MirrorFault)(nil),                // 165: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 166: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 167: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 168: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 169: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 170: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 171: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 172: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 173: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 174: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 175: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 176: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 177: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 178: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 179: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 180: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 181: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 182: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 183: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 184: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 185: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 186: syncagent.v1.WaitingHost
-	nil,                                // 187: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 188: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 189: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 190: syncagent.v1.KnownResponse.Answer
-	nil,                                // 191: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 192: syncagent.v1.ErasureAnswer.Obstacle
-	(*TrialStops_Service)(nil),         // 193: syncagent.v1.TrialStops.Service
-	(*HeldFiles_Service)(nil),          // 194: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 195: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 196: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 197: google.protobuf.MethodOptions
+	(HostAnswer_None)(0),               // 13: syncagent.v1.HostAnswer.None
+	(FillAnswer_Kind)(0),               // 14: syncagent.v1.FillAnswer.Kind
+	(WaveAnswer_Kind)(0),               // 15: syncagent.v1.WaveAnswer.Kind
+	(LockRequest_Need)(0),              // 16: syncagent.v1.LockRequest.Need
+	(*Rule)(nil),                       // 17: syncagent.v1.Rule
+	(*Entry)(nil),                      // 18: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 19: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 20: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 21: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 22: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 23: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 24: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 25: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 26: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 27: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 28: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 29: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 30: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 31: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 32: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 33: syncagent.v1.HostProgress
+	(*Reason)(nil),                     // 34: syncagent.v1.Reason
+	(*FileUses)(nil),                   // 35: syncagent.v1.FileUses
+	(*FileUse)(nil),                    // 36: syncagent.v1.FileUse
+	(*MirrorActivity)(nil),             // 37: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 38: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 39: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 40: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 41: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 42: syncagent.v1.ClockResponse
+	(*PathMode)(nil),                   // 43: syncagent.v1.PathMode
+	(*RelayRequest)(nil),               // 44: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 45: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 46: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 47: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 48: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 49: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 50: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 51: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 52: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 53: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 54: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 55: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 56: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 57: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 58: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 59: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 60: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 61: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 62: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 63: syncagent.v1.Index
+	(*Alarm)(nil),                      // 64: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 65: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 66: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 67: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 68: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 69: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 70: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 71: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 72: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 73: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 74: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 75: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 76: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 77: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 78: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 79: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 80: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 81: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 82: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 83: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 84: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 85: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 86: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 87: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 88: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 89: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 90: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 91: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 92: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 93: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 94: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 95: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 96: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 97: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 98: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 99: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 100: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 101: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 102: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 103: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 104: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 105: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 106: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 107: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 108: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 109: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 110: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 111: syncagent.v1.PathChange
+	(*Registration)(nil),               // 112: syncagent.v1.Registration
+	(*RegistrationEntry)(nil),          // 113: syncagent.v1.RegistrationEntry
+	(*DeclareRequest)(nil),             // 114: syncagent.v1.DeclareRequest
+	(*RegistrationsResponse)(nil),      // 115: syncagent.v1.RegistrationsResponse
+	(*BeatRequest)(nil),                // 116: syncagent.v1.BeatRequest
+	(*BeatResponse)(nil),               // 117: syncagent.v1.BeatResponse
+	(*AwaitResumeRequest)(nil),         // 118: syncagent.v1.AwaitResumeRequest
+	(*AwaitResumeResponse)(nil),        // 119: syncagent.v1.AwaitResumeResponse
+	(*PauseRequest)(nil),               // 120: syncagent.v1.PauseRequest
+	(*ResumeRequest)(nil),              // 121: syncagent.v1.ResumeRequest
+	(*WrittenRequest)(nil),             // 122: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 123: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 124: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 125: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 126: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 127: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 128: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 129: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 130: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 131: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 132: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 133: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 134: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 135: syncagent.v1.Host
+	(*HostReport)(nil),                 // 136: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 137: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 138: syncagent.v1.StoppedMirror
+	(*HostQuestion)(nil),               // 139: syncagent.v1.HostQuestion
+	(*HostAnswer)(nil),                 // 140: syncagent.v1.HostAnswer
+	(*ChangeQuestion)(nil),             // 141: syncagent.v1.ChangeQuestion
+	(*WritesQuestion)(nil),             // 142: syncagent.v1.WritesQuestion
+	(*WritesAnswer)(nil),               // 143: syncagent.v1.WritesAnswer
+	(*FillQuestion)(nil),               // 144: syncagent.v1.FillQuestion
+	(*FillAnswer)(nil),                 // 145: syncagent.v1.FillAnswer
+	(*ActivityQuestion)(nil),           // 146: syncagent.v1.ActivityQuestion
+	(*ActivityAnswer)(nil),             // 147: syncagent.v1.ActivityAnswer
+	(*UsesQuestion)(nil),               // 148: syncagent.v1.UsesQuestion
+	(*ModesQuestion)(nil),              // 149: syncagent.v1.ModesQuestion
+	(*ModesAnswer)(nil),                // 150: syncagent.v1.ModesAnswer
+	(*RefusalNotice)(nil),              // 151: syncagent.v1.RefusalNotice
+	(*NewsNotice)(nil),                 // 152: syncagent.v1.NewsNotice
+	(*ShutdownNotice)(nil),             // 153: syncagent.v1.ShutdownNotice
+	(*LeftNotice)(nil),                 // 154: syncagent.v1.LeftNotice
+	(*WaveQuestion)(nil),               // 155: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 156: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 157: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 158: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 159: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 160: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 161: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 162: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 163: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 164: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 165: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 166: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 167: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 168: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 169: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 170: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 171: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 172: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 173: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 174: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 175: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 176: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 177: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 178: syncagent.v1.ReportMirrorRequest
+	(*TrialStops)(nil),                 // 179: syncagent.v1.TrialStops
+	(*HeldFiles)(nil),                  // 180: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 181: syncagent.v1.MirrorState
+	(*WavePace)(nil),                   // 182: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 183: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 184: syncagent.v1.MirrorPreparation
+	(*LockRequest)(nil),                // 185: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 186: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 187: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 188: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 189: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 190: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 191: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 192: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 193: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 194: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 195: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 196: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 197: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 198: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 199: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 200: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 201: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 202: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 203: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 204: syncagent.v1.WaitingHost
+	nil,                                // 205: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 206: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 207: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 208: syncagent.v1.KnownResponse.Answer
+	nil,                                // 209: syncagent.v1.HostReport.LostSEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 210: syncagent.v1.ErasureAnswer.Obstacle
+	(*TrialStops_Service)(nil),         // 211: syncagent.v1.TrialStops.Service
+	(*HeldFiles_Service)(nil),          // 212: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 213: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 214: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 215: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	195, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	195, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	195, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	196, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	17,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	18,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	19,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	20,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	24,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	21,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	123, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	16,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	187, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	188, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	189, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	190, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	196, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	213, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	213, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	213, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	214, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	19,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	20,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	21,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	22,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	26,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	23,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	125, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	18,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	205, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	206, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	207, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	208, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	214, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	31,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	33,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	35,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
-	33,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
-	32,  // 23: syncagent.v1.HostProgress.reason:type_name -> syncagent.v1.Reason
-	32,  // 24: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
-	34,  // 25: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
+	37,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	35,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
+	34,  // 23: syncagent.v1.HostProgress.reason:type_name -> syncagent.v1.Reason
+	34,  // 24: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
+	36,  // 25: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 26: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	196, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	31,  // 28: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	128, // 29: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	41,  // 30: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
+	214, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	33,  // 28: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	130, // 29: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	43,  // 30: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
 	10,  // 31: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
-	43,  // 32: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	16,  // 33: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	45,  // 32: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	18,  // 33: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
 	1,   // 34: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	16,  // 35: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	47,  // 36: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	53,  // 37: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	18,  // 35: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	49,  // 36: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	55,  // 37: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
 	2,   // 38: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	16,  // 39: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	62,  // 40: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	63,  // 41: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	64,  // 42: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	66,  // 43: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	61,  // 44: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	56,  // 45: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	62,  // 46: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	110, // 47: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	195, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	56,  // 49: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	195, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	32,  // 51: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
-	195, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
-	65,  // 53: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	32,  // 54: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
-	32,  // 55: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
-	32,  // 56: syncagent.v1.Mirror.lock_reason:type_name -> syncagent.v1.Reason
+	18,  // 39: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	64,  // 40: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	65,  // 41: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	66,  // 42: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	68,  // 43: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	63,  // 44: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	58,  // 45: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	64,  // 46: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	112, // 47: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
+	213, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	58,  // 49: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	213, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	34,  // 51: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
+	213, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
+	67,  // 53: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	34,  // 54: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
+	34,  // 55: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
+	34,  // 56: syncagent.v1.Mirror.lock_reason:type_name -> syncagent.v1.Reason
 	11,  // 57: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	63,  // 58: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	65,  // 58: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 59: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	76,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	196, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	92,  // 62: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	95,  // 63: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	93,  // 64: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	94,  // 65: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	100, // 66: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	95,  // 67: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	195, // 68: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	109, // 69: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	108, // 70: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	104, // 71: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	105, // 72: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	106, // 73: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	107, // 74: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	107, // 75: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	103, // 76: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	108, // 77: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	16,  // 78: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	16,  // 79: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	111, // 80: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
-	110, // 81: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	196, // 82: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	195, // 83: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	122, // 84: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	16,  // 85: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	126, // 86: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	78,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	214, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	94,  // 62: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	97,  // 63: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	95,  // 64: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	96,  // 65: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	102, // 66: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	97,  // 67: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	213, // 68: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	111, // 69: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	110, // 70: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	106, // 71: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	107, // 72: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	108, // 73: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	109, // 74: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	109, // 75: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	105, // 76: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	110, // 77: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	18,  // 78: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	18,  // 79: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	113, // 80: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	112, // 81: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	214, // 82: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	213, // 83: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	124, // 84: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	18,  // 85: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	128, // 86: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
 	3,   // 87: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
 	4,   // 88: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	17,  // 89: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	42,  // 90: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	128, // 91: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	16,  // 92: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	196, // 93: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	133, // 94: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	19,  // 89: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	44,  // 90: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	130, // 91: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	18,  // 92: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	214, // 93: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	135, // 94: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 95: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	134, // 96: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	136, // 96: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 97: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	195, // 98: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	62,  // 99: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	186, // 100: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	158, // 101: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	157, // 102: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	136, // 103: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	191, // 104: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	155, // 105: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	135, // 106: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	41,  // 107: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	32,  // 108: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
-	195, // 109: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	174, // 110: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	156, // 111: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	154, // 112: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	138, // 113: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	174, // 114: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	140, // 115: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	141, // 116: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	159, // 117: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	32,  // 118: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
-	142, // 119: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	145, // 120: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	16,  // 121: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	154, // 122: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	152, // 123: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	153, // 124: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	192, // 125: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	13,  // 126: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	159, // 127: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	174, // 128: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	142, // 129: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	139, // 130: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	35,  // 131: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	33,  // 132: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	32,  // 133: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
-	64,  // 134: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	66,  // 135: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	183, // 136: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	181, // 137: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	174, // 138: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	174, // 139: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	166, // 140: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	174, // 141: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	163, // 142: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	162, // 143: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	161, // 144: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	193, // 145: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	194, // 146: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	165, // 147: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	65,  // 148: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	65,  // 149: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	174, // 150: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	174, // 151: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	164, // 152: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	173, // 153: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	170, // 154: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	167, // 155: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	14,  // 156: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	168, // 157: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	174, // 158: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	32,  // 159: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
-	172, // 160: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	172, // 161: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	172, // 162: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	174, // 163: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	32,  // 164: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
-	182, // 165: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	177, // 166: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	175, // 167: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	174, // 168: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	173, // 169: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	171, // 170: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	175, // 171: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	174, // 172: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	169, // 173: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	73,  // 174: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	178, // 175: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	174, // 176: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	76,  // 177: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	74,  // 178: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	123, // 179: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	180, // 180: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	179, // 181: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	65,  // 182: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	65,  // 183: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	32,  // 184: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
-	186, // 185: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	195, // 186: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	16,  // 187: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	195, // 188: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	195, // 189: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	197, // 190: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	15,  // 191: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	17,  // 192: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	44,  // 193: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	46,  // 194: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	49,  // 195: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	18,  // 196: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	20,  // 197: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	51,  // 198: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	25,  // 199: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	29,  // 200: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	38,  // 201: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	39,  // 202: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	42,  // 203: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	127, // 204: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	129, // 205: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	36,  // 206: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	27,  // 207: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	54,  // 208: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	67,  // 209: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	69,  // 210: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	71,  // 211: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	78,  // 212: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	82,  // 213: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	75,  // 214: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	124, // 215: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	84,  // 216: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	86,  // 217: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	88,  // 218: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	73,  // 219: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	160, // 220: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	22,  // 221: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	57,  // 222: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	59,  // 223: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	131, // 224: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	184, // 225: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	112, // 226: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	114, // 227: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	116, // 228: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	118, // 229: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	119, // 230: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	80,  // 231: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	90,  // 232: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	96,  // 233: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	98,  // 234: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	101, // 235: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	120, // 236: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	143, // 237: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	146, // 238: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	148, // 239: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	150, // 240: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	21,  // 241: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	45,  // 242: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	48,  // 243: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	50,  // 244: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	21,  // 245: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	21,  // 246: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	52,  // 247: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	26,  // 248: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	30,  // 249: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	21,  // 250: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	40,  // 251: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	21,  // 252: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	21,  // 253: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	130, // 254: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	37,  // 255: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	28,  // 256: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	55,  // 257: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	68,  // 258: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	70,  // 259: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	72,  // 260: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	79,  // 261: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	83,  // 262: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	77,  // 263: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	125, // 264: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	85,  // 265: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	87,  // 266: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	89,  // 267: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	74,  // 268: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	176, // 269: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	23,  // 270: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	58,  // 271: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	60,  // 272: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	132, // 273: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	185, // 274: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	113, // 275: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	115, // 276: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	117, // 277: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	113, // 278: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	113, // 279: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	81,  // 280: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	91,  // 281: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	97,  // 282: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	99,  // 283: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	102, // 284: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	121, // 285: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	144, // 286: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	147, // 287: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	149, // 288: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	151, // 289: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	241, // [241:290] is the sub-list for method output_type
-	192, // [192:241] is the sub-list for method input_type
-	191, // [191:192] is the sub-list for extension type_name
-	190, // [190:191] is the sub-list for extension extendee
-	0,   // [0:190] is the sub-list for field type_name
+	213, // 98: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	64,  // 99: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	204, // 100: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	176, // 101: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	175, // 102: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	138, // 103: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	209, // 104: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	173, // 105: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	137, // 106: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	43,  // 107: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	34,  // 108: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
+	213, // 109: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	141, // 110: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
+	142, // 111: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
+	144, // 112: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
+	146, // 113: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
+	148, // 114: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
+	174, // 115: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 116: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	149, // 117: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
+	151, // 118: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
+	152, // 119: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
+	153, // 120: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
+	154, // 121: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
+	13,  // 122: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
+	176, // 123: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
+	143, // 124: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
+	145, // 125: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
+	147, // 126: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
+	35,  // 127: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
+	175, // 128: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
+	173, // 129: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
+	150, // 130: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
+	192, // 131: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
+	156, // 132: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	192, // 133: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
+	176, // 134: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
+	14,  // 135: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
+	192, // 136: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	35,  // 137: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 138: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
+	37,  // 139: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	43,  // 140: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
+	192, // 141: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
+	192, // 142: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	174, // 143: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 144: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	156, // 145: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	192, // 146: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	158, // 147: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	159, // 148: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	177, // 149: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	34,  // 150: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
+	160, // 151: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	163, // 152: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	18,  // 153: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	172, // 154: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	170, // 155: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	171, // 156: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	210, // 157: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	15,  // 158: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	177, // 159: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	192, // 160: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	160, // 161: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	157, // 162: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	37,  // 163: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	35,  // 164: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 165: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
+	66,  // 166: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	68,  // 167: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	201, // 168: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	199, // 169: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	192, // 170: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	192, // 171: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	184, // 172: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	192, // 173: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	181, // 174: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	180, // 175: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	179, // 176: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	211, // 177: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	212, // 178: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	183, // 179: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	67,  // 180: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	67,  // 181: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	192, // 182: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	192, // 183: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	182, // 184: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	191, // 185: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	188, // 186: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	185, // 187: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	16,  // 188: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	186, // 189: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	192, // 190: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	34,  // 191: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
+	190, // 192: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	190, // 193: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	190, // 194: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	192, // 195: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	34,  // 196: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
+	200, // 197: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	195, // 198: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	193, // 199: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	192, // 200: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	191, // 201: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	189, // 202: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	193, // 203: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	192, // 204: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	187, // 205: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	75,  // 206: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	196, // 207: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	192, // 208: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	78,  // 209: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	76,  // 210: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	125, // 211: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	198, // 212: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	197, // 213: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	67,  // 214: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	67,  // 215: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	34,  // 216: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
+	204, // 217: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	213, // 218: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	18,  // 219: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	213, // 220: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	213, // 221: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	215, // 222: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	17,  // 223: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	19,  // 224: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	46,  // 225: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	48,  // 226: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	51,  // 227: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	20,  // 228: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	22,  // 229: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	53,  // 230: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	27,  // 231: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	31,  // 232: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	40,  // 233: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	41,  // 234: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	44,  // 235: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	129, // 236: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	131, // 237: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	38,  // 238: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	29,  // 239: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	56,  // 240: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	69,  // 241: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	71,  // 242: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	73,  // 243: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	80,  // 244: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	84,  // 245: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	77,  // 246: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	126, // 247: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	86,  // 248: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	88,  // 249: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	90,  // 250: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	75,  // 251: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	178, // 252: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	24,  // 253: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	59,  // 254: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	61,  // 255: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	133, // 256: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	202, // 257: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	114, // 258: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	116, // 259: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	118, // 260: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	120, // 261: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	121, // 262: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	82,  // 263: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	92,  // 264: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	98,  // 265: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	100, // 266: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	103, // 267: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	122, // 268: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	161, // 269: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	164, // 270: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	166, // 271: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	168, // 272: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	23,  // 273: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	47,  // 274: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	50,  // 275: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	52,  // 276: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	23,  // 277: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	23,  // 278: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	54,  // 279: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	28,  // 280: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	32,  // 281: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	23,  // 282: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	42,  // 283: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	23,  // 284: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	23,  // 285: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	132, // 286: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	39,  // 287: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	30,  // 288: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	57,  // 289: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	70,  // 290: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	72,  // 291: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	74,  // 292: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	81,  // 293: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	85,  // 294: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	79,  // 295: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	127, // 296: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	87,  // 297: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	89,  // 298: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	91,  // 299: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	76,  // 300: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	194, // 301: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	25,  // 302: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	60,  // 303: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	62,  // 304: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	134, // 305: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	203, // 306: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	115, // 307: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	117, // 308: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	119, // 309: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	115, // 310: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	115, // 311: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	83,  // 312: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	93,  // 313: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	99,  // 314: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	101, // 315: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	104, // 316: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	123, // 317: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	162, // 318: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	165, // 319: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	167, // 320: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	169, // 321: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	273, // [273:322] is the sub-list for method output_type
+	224, // [224:273] is the sub-list for method input_type
+	223, // [223:224] is the sub-list for extension type_name
+	222, // [222:223] is the sub-list for extension extendee
+	0,   // [0:222] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -17057,13 +18588,38 @@ func file_agent_api_v1_syncagent_proto_init() {
 	file_agent_api_v1_syncagent_proto_msgTypes[48].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[51].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[112].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[122].OneofWrappers = []any{
+		(*HostQuestion_Change)(nil),
+		(*HostQuestion_Writes)(nil),
+		(*HostQuestion_Fill)(nil),
+		(*HostQuestion_Activity)(nil),
+		(*HostQuestion_Uses)(nil),
+		(*HostQuestion_Deletes)(nil),
+		(*HostQuestion_Erasure)(nil),
+		(*HostQuestion_Modes)(nil),
+		(*HostQuestion_Refusal)(nil),
+		(*HostQuestion_News)(nil),
+		(*HostQuestion_Shutdown)(nil),
+		(*HostQuestion_Left)(nil),
+	}
+	file_agent_api_v1_syncagent_proto_msgTypes[123].OneofWrappers = []any{
+		(*HostAnswer_None_)(nil),
+		(*HostAnswer_Change)(nil),
+		(*HostAnswer_Writes)(nil),
+		(*HostAnswer_Fill)(nil),
+		(*HostAnswer_Activity)(nil),
+		(*HostAnswer_Uses)(nil),
+		(*HostAnswer_Deletes)(nil),
+		(*HostAnswer_Erasure)(nil),
+		(*HostAnswer_Modes)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
-			NumEnums:      15,
-			NumMessages:   180,
+			NumEnums:      17,
+			NumMessages:   196,
 			NumExtensions: 1,
 			NumServices:   11,
 		},
