@@ -167,10 +167,10 @@ func TestG14_HostThatAsksAndVanishesIsWaitedFor(t *testing.T) {
 		first, others := w.hosts[0], w.hosts[1:]
 		first.switchOff()
 		time.Sleep(simSettle)
+		q := &apiv1.ChangeQuestion{Waves: []string{"1", "all"}, Change: []*apiv1.WaitingValue{{Path: "/app/site", Version: at(20).String()}}}
 		for _, h := range others {
-			h.running().AnswerChange(first.key, &apiv1.ChangeQuestion{
-				Waves: []string{"1", "all"}, Change: []*apiv1.WaitingValue{{Path: "/app/site", Version: at(20).String()}},
-			})
+			_, err := first.ask(w.t.Context(), h.key, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Change{Change: q}})
+			w.must(err)
 		}
 		good := w.state()
 		w.settle(map[string]string{"site": "bad"})
