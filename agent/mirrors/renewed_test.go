@@ -487,7 +487,8 @@ func TestG14_ServiceThatEndsDuringTheNextWaitKeepsTheRestOfAWriteHeld(t *testing
 		w.spanningChangeOf("bad")
 		time.Sleep(simSettle)
 		typo := write(w.t, w.store, putOp("site", "bad-again"))
-		w.until(func() bool { return h.running().states()[0].gate.queued["/app/site"] == typo })
+		waits := func(m state) bool { return m.gate.queued["/app/site"] == typo }
+		w.until(func() bool { return slices.ContainsFunc(h.running().states(), waits) })
 		h.stopService()
 		time.Sleep(claimKept + simSettle/2)
 		w.wantNoKeys("while the service is down")

@@ -175,7 +175,7 @@ func TestG14_HostThatAsksAndVanishesIsWaitedFor(t *testing.T) {
 		good := w.state()
 		w.settle(map[string]string{"site": "bad"})
 		w.wantBadOn(0)
-		w.wantStatus(others[0], good, first.name+" may have it")
+		w.wantStatus(others[0], good, first.name+" may have the change")
 	})
 }
 
