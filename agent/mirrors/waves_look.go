@@ -191,7 +191,7 @@ func (g *waveGate) recordTaken(change []mirror.Planned, hosts int) {
 
 // reason adds the name of the host, the step and the file to the reason of a verdict.
 func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) holdup.Reason {
-	w := holdup.Reason{Kind: v.Why.Kind, Cause: v.Why.Cause, Lost: v.Why.Lost}
+	w := holdup.Reason{Kind: cmp.Or(v.Why.Kind, holdup.WaitOther), Cause: v.Why.Cause, Lost: v.Why.Lost}
 	if v.Step > 0 {
 		w.Step, w.Steps, w.Paths = v.Step, g.Steps.Len(), len(awaited)
 		w.Path = cmp.Or(v.Obstacle.Path, awaited[len(awaited)-1].Path)
@@ -199,7 +199,7 @@ func (g *waveGate) reason(v wave.Verdict, awaited []mirror.Planned) holdup.Reaso
 	if who, named := g.roster.hosts[v.Who]; named {
 		w.Host = nameOfHost(who)
 	} else if v.Who != (wave.ID{}) {
-		w.Host = "a host that is no longer a member"
+		w.Host = holdup.FormerMember
 	}
 	return w
 }

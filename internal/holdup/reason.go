@@ -88,6 +88,9 @@ const (
 	NoAnswer ReasonKind = "no-answer"
 )
 
+// FormerMember stands for the name of a host that has left the policy.
+const FormerMember = "a host that is no longer a member"
+
 // Reason says why a host is not done with a change. The zero value is none. Its JSON is part of the protocol between agents.
 type Reason struct {
 	Kind ReasonKind `json:"kind"`

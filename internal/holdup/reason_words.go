@@ -75,7 +75,7 @@ func (r Reason) sentence() string {
 // words returns what the kind means.
 func (r Reason) words() string {
 	host := r.Host
-	if r.Step == 1 {
+	if r.Step == 1 && host != FormerMember {
 		host = "canary " + host
 	}
 	switch r.Kind {
