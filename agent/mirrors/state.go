@@ -181,6 +181,28 @@ func (one *Mirror) changesAt(now mirror.Snapshot) changes {
 	return changes{waiting: one.valuesOf(now.Waiting()), aside: now.Aside(), refused: one.valuesOf(now.Refused()), unrendered: one.unrendered()}
 }
 
+// valuesOf returns the values in the store that a change of files follows. For a template they are those that its file was not made
+// of; if the template itself was edited on this host, there are none.
+func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
+	if one.template == nil || len(change) == 0 {
+		return change
+	}
+	return one.valuesSince(one.Text().InPlace())
+}
+
+// valuesSince returns the values of a template that have changed since one of its texts, without those that are set aside.
+func (one *Mirror) valuesSince(text mirror.GoodText) []mirror.Planned {
+	return one.Text().WithoutAside(one.template.SinceInPlace(text))
+}
+
+// unrendered returns the values that stay out of the text until the template can be rendered again.
+func (one *Mirror) unrendered() []mirror.Planned {
+	if one.template == nil {
+		return nil
+	}
+	return one.template.Unrendered()
+}
+
 // faults returns state.faults. It names the path of a failed command and not the command, which can hold a secret: alarms go to logs,
 // to other hosts and to support.
 func (one *Mirror) faults(status mirror.Status) map[string]string {

@@ -14,28 +14,6 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// valuesOf returns the values in the store that a change of files follows. For a template they are those that its file was not made
-// of; if the template itself was edited on this host, there are none.
-func (one *Mirror) valuesOf(change []mirror.Planned) (values []mirror.Planned) {
-	if one.template == nil || len(change) == 0 {
-		return change
-	}
-	return one.valuesSince(one.Text().InPlace())
-}
-
-// valuesSince returns the values of a template that have changed since one of its texts, without those that are set aside.
-func (one *Mirror) valuesSince(text mirror.GoodText) []mirror.Planned {
-	return one.Text().WithoutAside(one.template.SinceInPlace(text))
-}
-
-// unrendered returns the values that stay out of the text until the template can be rendered again.
-func (one *Mirror) unrendered() []mirror.Planned {
-	if one.template == nil {
-		return nil
-	}
-	return one.template.Unrendered()
-}
-
 // nameOfChange returns a text that names exactly these versions; empty for none.
 func nameOfChange(change []mirror.Planned) string {
 	if len(change) == 0 {

@@ -1,0 +1,124 @@
+package mirrors
+
+import (
+	"cmp"
+	"slices"
+
+	"syncagent/agent/config"
+	"syncagent/agent/hostlock"
+	"syncagent/internal/holdup"
+	"syncagent/internal/record"
+	"syncagent/internal/restartlock"
+	"syncagent/internal/text/shell"
+	"syncagent/sync/mirror"
+)
+
+// This file has the side of a mirror whose change waits for a restart lock. lock_gate.go has the steps, and the side of its gates.
+
+// lockGate is the side of the mirror. One goroutine uses it.
+type lockGate struct {
+	one *Mirror
+	due bool // by the last decisions
+}
+
+// lacks reports whether the changes that wait at the two gates lack a lock.
+func (l *lockGate) lacks(change, aside []mirror.Planned) bool {
+	if l.one.lock == nil {
+		return false
+	}
+	paths := plannedPaths(slices.Concat(change, aside))
+	l.due = l.due && len(paths) > 0
+	return !l.one.lock.AtGate(paths, l.due)
+}
+
+// gated is what waits at one gate of a mirror, with the decision about it.
+type gated struct {
+	change    []mirror.Planned
+	turn      mirror.Turn
+	released  []mirror.Planned
+	needsLock bool // see decision
+}
+
+func (g gated) isDue() bool { return len(g.change) > 0 && (g.turn.Take || g.needsLock) }
+
+// pass hands the decisions of both gates to the mirror. It keeps a change back whose lock has gone since the gate has looked.
+func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned, retry bool) {
+	l.due = main.isDue() || aside.isDue() || len(main.released)+len(aside.released) > 0
+	if l.lacks(main.change, aside.change) {
+		for _, g := range []*gated{&main, &aside} {
+			if g.isDue() {
+				g.turn = mirror.Turn{Why: waitsForLock}
+			}
+			g.released = nil
+		}
+	}
+	l.one.onlyLock.Store(main.isDue() || (l.one.lockOnly && !main.turn.Held))
+	l.one.Decide(mirror.Decision{
+		Change: mirror.Ruling{About: main.change, Turn: main.turn, Released: main.released},
+		Aside:  mirror.Ruling{About: aside.change, Turn: aside.turn, Released: aside.released},
+		Lifted: lifted,
+		Retry:  retry,
+	})
+}
+
+// waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
+var waitsForLock = holdup.Reason{Kind: holdup.WaitLock}
+
+// lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
+// The function reports whether a change of some paths runs a command.
+func lockOf(mc *config.MirrorConfig, s Setup, runsCommand func(paths []string) bool) (lock restartlock.User, own *hostlock.User, err error) {
+	if mc.RestartLock == "" {
+		return s.Lock, nil, nil
+	}
+	prefix, err := record.CleanPrefix(mc.RestartLock)
+	own = hostlock.NewUser(prefix, runsCommand)
+	return own, own, err
+}
+
+// runsCommandFor reports whether a change of some paths runs a command. The paths of a template are not those of its file.
+func (one *Mirror) runsCommandFor(paths []string) bool {
+	commanded := one.Commanded()
+	return one.template != nil || slices.ContainsFunc(paths, func(path string) bool { return record.AnyCovers(commanded, path) })
+}
+
+// waitsOnlyForLock reports whether a change waits, and lacks nothing but a lock.
+func (one *Mirror) waitsOnlyForLock() bool {
+	return one.onlyLock.Load() && len(one.Snapshot().Waiting()) > 0 && (one.lockOnly || !one.lockWait().IsZero())
+}
+
+// lockWait says why the mirror waits for a lock, or for its check under the lock, and how to skip that; zero: it does not wait.
+func (one *Mirror) lockWait() holdup.Reason {
+	if one.lock == nil {
+		return holdup.Reason{}
+	}
+	confirm := ", on the waiting host: syncagent mirror confirm " + shell.Quote(cmp.Or(one.service, one.title))
+	_, failure := one.CheckWait()
+	why := one.lock.Wait()
+	switch {
+	case failure != nil && !one.ownLock.IsRefused(): // each attempt of the check asks for the lock for a moment
+		return holdup.Reason{Kind: holdup.LockCheckFails, Cause: failure.Error(), Remedy: "to run it anyway" + confirm}
+	case why.IsZero():
+		return why
+	case why.Remedy != "":
+		why.Remedy += "; "
+	}
+	why.Remedy += "to skip the lock once" + confirm
+	return why
+}
+
+// addLockWait puts lockWait into a status, in place of what the last pass has posted. That is out of date once the mirror has the lock.
+func (one *Mirror) addLockWait(s *mirror.Status) {
+	if one.lock == nil {
+		return
+	}
+	why := one.lockWait()
+	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == mirror.WaitsForTurn+waitsForLock.String() })
+	if !why.IsZero() {
+		s.Notes = append(s.Notes, why.String())
+	}
+	if s.Waits.Kind == holdup.WaitLock {
+		s.Waits = why
+	}
+	output, _ := one.CheckWait()
+	s.LastOutput = cmp.Or(output, s.LastOutput)
+}
