@@ -21,8 +21,9 @@ import (
 // group are the mirrors and templates of one configuration.
 type group struct {
 	list    []*Mirror
-	hasSelf bool   // they depend on the name of this host
-	name    string // with hasSelf, the one that they were made for; empty: it had none
+	gates   map[*Mirror]*waveGate // the first gate of each mirror; nil for one without waves
+	hasSelf bool                  // they depend on the name of this host
+	name    string                // with hasSelf, the one that they were made for; empty: it had none
 }
 
 // recipe is all that a mirror of the configuration is made of, beside settings that need a restart of the agent.
@@ -42,6 +43,11 @@ func (one *Mirror) recipe() recipe {
 	return r
 }
 
+func (g *group) add(one *Mirror, gate *waveGate) {
+	g.list = append(g.list, one)
+	g.gates[one] = gate
+}
+
 // keepUnchanged replaces each mirror by the one of an earlier group that is made of the same, so that this one runs on.
 func (g *group) keepUnchanged(earlier *group) {
 	byTitle := make(map[string]*Mirror, len(earlier.list))
@@ -50,7 +56,8 @@ func (g *group) keepUnchanged(earlier *group) {
 	}
 	for i, one := range g.list {
 		if old := byTitle[one.title]; old != nil && !old.isValue.Load() && reflect.DeepEqual(old.recipe(), one.recipe()) {
-			g.list[i] = old
+			g.list[i], g.gates[old] = old, earlier.gates[old]
+			delete(g.gates, one)
 			delete(byTitle, one.title)
 		}
 	}
@@ -59,7 +66,7 @@ func (g *group) keepUnchanged(earlier *group) {
 // build makes the mirrors of a configuration, and touches nothing. If this host lacks something that one of them needs, only that one
 // stays closed. An invalid trigger file holds up neither the other triggers nor the files. Nor does a triggers_dir that hangs.
 func (s *Set) build(written *config.Config) (*group, error) {
-	g := &group{}
+	g := &group{gates: map[*Mirror]*waveGate{}}
 	self := s.selfOf(g)
 	c, patterns := self.config(written)
 	files, hung := s.disk.survey(c)
@@ -120,7 +127,11 @@ func (s *Set) build(written *config.Config) (*group, error) {
 		default:
 			roots, ofRoots = append(roots, one.target), append(ofRoots, one)
 		}
-		g.list = append(g.list, one)
+		key := mc.Dir // as it is written: the memory of the waves has that
+		if one.value != nil {
+			key = one.target
+		}
+		g.add(one, s.waves.newGate(key, one.waveSettings()))
 	}
 	// The configuration refuses paths that overlap, so a symbolic link must lead there.
 	for i, err := range mirror.CheckEachDir(roots, taken) {
@@ -135,7 +146,7 @@ func (s *Set) build(written *config.Config) (*group, error) {
 			return nil, badConfig("templates", i, err)
 		}
 		one.madeOf = recipe{template: tc}
-		g.list = append(g.list, one)
+		g.add(one, s.waves.newGate(tc.Destination, one.waveSettings()))
 	}
 	return g, nil
 }
@@ -180,11 +191,6 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	}
 	one.closed, one.rollouts = closed, store.Listed
 	one.definer.setNames(s.hostNames)
-	key := mc.Dir // as it is written: the memory of the waves has that
-	if one.value != nil {
-		key = one.target
-	}
-	one.gate = s.waves.newGate(key, one.waveSettings())
 	return one, nil
 }
 
@@ -212,7 +218,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 		return nil, err
 	}
 	one.definer.setNames(s.hostNames)
-	one.closed, one.hung, one.gate = closed, hung, s.waves.newGate(tc.Destination, one.waveSettings())
+	one.closed, one.hung = closed, hung
 	return one, nil
 }
 

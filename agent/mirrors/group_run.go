@@ -49,21 +49,25 @@ func (r *runner) start(ctx context.Context, g *group) {
 		own, stop := context.WithCancel(ctx)
 		ended := make(chan struct{})
 		one.prepare, r.running[one] = r.prepare, run{stop, ended}
+		var toGates carrier
+		if gate := g.gates[one]; gate != nil {
+			toGates = &directCarrier{gate: gate}
+		}
 		r.all.Go(func() error {
 			defer close(ended)
 			defer one.triggers.Ignore() // also if it hangs, and is left behind
-			return one.runInAgent(own, r.disk)
+			return one.runInAgent(own, r.disk, toGates)
 		})
 	}
 }
 
-// runInAgent keeps the files and takes part in the waves until ctx ends.
-func (one *Mirror) runInAgent(ctx context.Context, disk *paths) error {
+// runInAgent keeps the files and takes part in the waves until ctx ends. For a mirror without waves, toGates is nil.
+func (one *Mirror) runInAgent(ctx context.Context, disk *paths, toGates carrier) error {
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() error { return one.runUnlessHung(ctx, disk) })
 	both.Go(func() error { one.runLock(ctx); return nil })
-	if one.gate != nil {
-		both.Go(func() error { one.gate.run(ctx, one); return nil })
+	if toGates != nil {
+		both.Go(func() error { one.drive(ctx, toGates); return nil })
 	}
 	return both.Wait()
 }

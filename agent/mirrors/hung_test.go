@@ -115,7 +115,7 @@ func TestAStopLeavesAHungMirrorBehind(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			start := time.Now()
-			if err := m.runInAgent(ctx, &disk); err != nil || time.Since(start) > within {
+			if err := m.runInAgent(ctx, &disk, nil); err != nil || time.Since(start) > within {
 				t.Errorf("the directory hangs: %t; the stop took %s: %v", dirHangs, time.Since(start), err)
 			}
 			time.Sleep(20 * hang) // until the mirror has ended

@@ -11,12 +11,15 @@ import (
 )
 
 // local lists a mirror of the configuration. It calls the mirror directly: the long poll of a service would slow a wait for many paths.
-type local struct{ one *Mirror }
+type local struct {
+	one  *Mirror
+	gate *waveGate // nil: its changes do not wait for other hosts
+}
 
 func (g *group) listed() []listed {
 	all := make([]listed, len(g.list))
 	for i, one := range g.list {
-		all[i] = local{one}
+		all[i] = local{one, g.gates[one]}
 	}
 	return all
 }
@@ -26,7 +29,7 @@ func (l local) outline() outline {
 	now := one.Snapshot()
 	o := outline{
 		name: one.title, dir: now.Status.Dir, journal: now.Identity.Journal, mode: one.mode, prefix: now.Status.Prefix,
-		rollouts: takesRollouts(one.mode), gate: one.gate, paused: one.paused, stalled: one.stalled() != "",
+		rollouts: takesRollouts(one.mode), gate: l.gate, paused: one.paused, stalled: one.stalled() != "",
 	}
 	if one.single {
 		o.dir = one.target
@@ -58,6 +61,7 @@ func (l local) stateWithChanges() state {
 func (l local) complete(now state) state {
 	now.key, now.guarded = now.status.GetDir(), l.one.guarded
 	now.include, now.exclude = l.one.Patterns()
+	now.addGate(l.gate)
 	if l.one.template != nil {
 		now.uses = l.one.template.UsedPaths()
 	}

@@ -31,34 +31,35 @@ func (l *lockGate) lacks(change, aside []mirror.Planned) bool {
 	return !l.one.lock.AtGate(paths, l.due)
 }
 
-// gated is what waits at one gate of a mirror, with the decision about it.
-type gated struct {
-	change    []mirror.Planned
-	turn      mirror.Turn
-	released  []mirror.Planned
-	needsLock bool // see decision
+// decision turns a ruling on the changes at both gates into the decision for the mirror. It keeps a change back whose lock has gone since
+// its gate has looked.
+func (l *lockGate) decision(r ruling, change, aside []mirror.Planned) mirror.Decision {
+	changeIsDue, asideIsDue := r.change.isDue(change), r.aside.isDue(aside)
+	l.due = changeIsDue || asideIsDue || len(r.change.released)+len(r.aside.released) > 0
+	if l.lacks(change, aside) {
+		r.change, r.aside = r.change.withoutLock(change), r.aside.withoutLock(aside)
+	}
+	l.one.onlyLock.Store(r.change.isDue(change) || (l.one.lockOnly && !r.change.Held))
+	return mirror.Decision{
+		Change: mirror.Ruling{About: change, Turn: r.change.Turn, Released: r.change.released},
+		Aside:  mirror.Ruling{About: aside, Turn: r.aside.Turn, Released: r.aside.released},
+		Lifted: r.lifted,
+		Retry:  r.retry,
+	}
 }
 
-func (g gated) isDue() bool { return len(g.change) > 0 && (g.turn.Take || g.needsLock) }
+// isDue reports whether the waves let a change through.
+func (t gateTurn) isDue(change []mirror.Planned) bool {
+	return len(change) > 0 && (t.Take || t.needsLock)
+}
 
-// pass hands the decisions of both gates to the mirror. It keeps a change back whose lock has gone since the gate has looked.
-func (l *lockGate) pass(main, aside gated, lifted []mirror.Planned, retry bool) {
-	l.due = main.isDue() || aside.isDue() || len(main.released)+len(aside.released) > 0
-	if l.lacks(main.change, aside.change) {
-		for _, g := range []*gated{&main, &aside} {
-			if g.isDue() {
-				g.turn = mirror.Turn{Why: waitsForLock}
-			}
-			g.released = nil
-		}
+// withoutLock returns the turn of a change while the mirror lacks its lock. Nothing of it goes live.
+func (t gateTurn) withoutLock(change []mirror.Planned) gateTurn {
+	if t.isDue(change) {
+		t.Turn = mirror.Turn{Why: waitsForLock}
 	}
-	l.one.onlyLock.Store(main.isDue() || (l.one.lockOnly && !main.turn.Held))
-	l.one.Decide(mirror.Decision{
-		Change: mirror.Ruling{About: main.change, Turn: main.turn, Released: main.released},
-		Aside:  mirror.Ruling{About: aside.change, Turn: aside.turn, Released: aside.released},
-		Lifted: lifted,
-		Retry:  retry,
-	})
+	t.released = nil
+	return t
 }
 
 // waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.

@@ -49,12 +49,11 @@ type Mirror struct {
 	definer     definer
 	times       commandTimes
 	shareOutput bool
-	expiryUnset bool      // strict_expiry is left out, although it would make a difference to renewed values
-	guarded     bool      // a change can wait or be refused
-	gate        *waveGate // nil: the agent does not decide about its changes
-	prepare     preparer  // nil: it has no agent on this host
-	once        bool      // it has Setup.WarnOnce
-	source      *Source   // nil: its values come from something else
+	expiryUnset bool     // strict_expiry is left out, although it would make a difference to renewed values
+	guarded     bool     // a change can wait or be refused
+	prepare     preparer // nil: it has no agent on this host
+	once        bool     // it has Setup.WarnOnce
+	source      *Source  // nil: its values come from something else
 	disk        stall.Probe[fileState]
 	search      stall.Probe[searchResult]
 

@@ -147,24 +147,7 @@ func (one *Mirror) stateAt(now mirror.Snapshot) state {
 	if one.template != nil && len(s.commands) > 0 { // its triggers know the file, and not the values
 		s.commands = []string{"/"}
 	}
-	s.addGate(one.gate)
 	return s
-}
-
-// addGate adds the gate of the mirror, which may be nil.
-func (s *state) addGate(g *waveGate) {
-	s.gate = g.snapshot()
-	if g != nil && s.gone.IsZero() {
-		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
-		if lock := s.status.GetRestartLock(); lock != "" { // its hosts take a change one by one
-			s.gate.rounds = max(s.gate.rounds, len(g.locks.Others(lock))+1)
-		}
-		for _, p := range s.paces {
-			s.gate.rounds = max(s.gate.rounds, p.Steps.Rounds(g.Store.Policy().MemberCount()))
-			s.gate.Hold = max(s.gate.hold(), p.Hold)
-		}
-		s.status.WavesMs = s.gate.duration().Milliseconds()
-	}
 }
 
 // publicStop returns what hosts that may read the prefix of a template learn of its stopped values with a TTL; empty: nothing.

@@ -71,7 +71,7 @@ type waveGate struct {
 	waveSettings                 // are the mirror's settings, such as its steps
 	dir          string          // names the gate in memory and claims: the mirror's directory, with asideSuffix for a second gate
 	aside        *waveGate       // is the mirror's second gate; nil in that gate itself
-	wake         pause.Signal    // makes run call decide again; both gates of a mirror share it
+	wake         pause.Signal    // makes a directCarrier begin the next round; both gates of a mirror share it
 
 	// Only the running look uses these fields, so they need no mutex.
 	lookState             // lasts as long as the gate

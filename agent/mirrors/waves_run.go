@@ -11,57 +11,108 @@ import (
 // This file connects a mirror with its two gates, at which changes wait until other hosts have run them (waves.go). The first gate
 // gets the mirror's change. The second one gets the values with a TTL that the mirror has set aside while that change is stopped.
 //
-// A mirror and its gates repeat three steps:
+// In each round, the gates do three things. carrier.go has the whole path.
 //
-//  1. note tells the gates the state of the mirror.
-//  2. decide and decideAside say whether what waits may go live (waves_decide.go).
-//  3. The mirror gets those decisions.
-//
-// run does this for a mirror in the agent. For a mirror in another process, services_report.go does it with each report.
+//  1. note tells them the state of the mirror.
+//  2. newRound has each of them decide whether what waits may go live (waves_decide.go).
+//  3. ruling sums that up for the mirror.
 
-// run decides about the changes of a mirror in this process until ctx ends. It is called on the first gate.
-func (g *waveGate) run(ctx context.Context, one *Mirror) {
-	var renderFails <-chan struct{}
-	if one.template != nil {
-		renderFails = one.template.Fails()
+// round is the answer of both gates to one state of their mirror. One goroutine uses it. The zero value says nothing.
+type round struct {
+	gate          *waveGate // the first one
+	lacks         changes
+	change, aside decision
+	// While a gate asks other hosts, its channel is not nil. It is closed when the gate has a new decision.
+	looked, lookedAside <-chan struct{}
+}
+
+// newRound starts a round about the changes in the state that note has got last. It does not wait for other hosts. It is called on the
+// first gate, which is nil for a service without waves.
+func (g *waveGate) newRound(lacks changes) round {
+	if g == nil {
+		return round{}
 	}
-	lock := lockGate{one: one}
-	for ctx.Err() == nil {
-		lockChanged := one.ownLock.Changes()
-		at := one.Snapshot()
-		now, change, aside := one.stateAt(at), at.Waiting(), at.Aside()
-		now.lacksLock = lock.lacks(change, aside)
-		now.changes = one.changesAt(at)
-		g.note(&now)
-		retry := g.takeRetry()
+	r := round{gate: g, lacks: lacks}
+	r.change, r.looked = g.decide(lacks.waiting)
+	r.aside, r.lookedAside = g.decideAside(lacks.aside)
+	return r
+}
 
-		d, looked := g.decide(now.waiting)
-		dAside, lookedAside := g.decideAside(aside)
-
-		// The decisions reach the mirror through its restart lock, which may still keep a change back.
-		lock.pass(gated{change, d.Turn, d.released, d.needsLock}, gated{aside, dAside.Turn, dAside.released, dAside.needsLock}, g.lifted(), retry)
-
-		// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
-		// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror to be in place.
-		// No channel signals that, so poll.
-		var poll <-chan time.Time
-		memory := g.memory.get(g.dir)
-		if memory.Announced != nil || memory.Repair.Before != nil || len(now.refused) > 0 || (one.ownLock != nil && one.ownLock.Grant() != "") {
-			poll = time.After(time.Second)
-		}
-		select {
-		case <-poll:
-		case <-lockChanged:
-		case <-one.Changed(): // another change waits, or was refused
-		case <-renderFails:
-		case <-g.wake: // another host has announced something new
-		case <-looked: // a gate has finished asking other hosts
-		case <-lookedAside:
-		case <-d.nextLook(looked): // it is time to ask them again
-		case <-dAside.nextLook(lookedAside):
-		case <-ctx.Done():
-		}
+// ruling ends the work of a round. Call it once, since the gates ask only once for each retry.
+func (r *round) ruling() ruling {
+	if r.gate == nil {
+		return ruling{}
 	}
+	return ruling{change: r.change.forMirror(), aside: r.aside.forMirror(), lifted: r.gate.lifted(), retry: r.gate.takeRetry()}
+}
+
+func (d *decision) forMirror() gateTurn {
+	return gateTurn{Turn: d.Turn, released: d.released, needsLock: d.needsLock}
+}
+
+// hold delays the ruling for a service, which would otherwise ask again at once. It returns when there is news about the values that
+// wait, when wake receives, or after limit. It returns false if ctx has ended.
+func (r *round) hold(ctx context.Context, wake <-chan struct{}, limit time.Duration) bool {
+	var looked, lookedAside <-chan struct{}
+	var goesLive bool
+	if len(r.lacks.waiting) > 0 {
+		looked, goesLive = r.looked, r.change.Take
+	}
+	if len(r.lacks.aside) > 0 {
+		lookedAside, goesLive = r.lookedAside, goesLive || r.aside.Take
+	}
+	if goesLive {
+		limit = 0
+	}
+	select {
+	case <-looked:
+		r.change, r.looked = r.gate.decide(r.lacks.waiting)
+	case <-lookedAside:
+		r.aside, r.lookedAside = r.gate.decideAside(r.lacks.aside)
+	case <-wake:
+	case <-time.After(limit):
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+// directCarrier is the carrier for a mirror in the agent. It calls the gates, and begins the next round as soon as either side has news.
+type directCarrier struct {
+	gate *waveGate // the first one
+	last round
+}
+
+func (c *directCarrier) carry(_ context.Context, now state) (ruling, bool) {
+	c.gate.note(&now)
+	c.last = c.gate.newRound(now.changes)
+	return c.last.ruling(), true
+}
+
+func (c *directCarrier) await(ctx context.Context, events mirrorEvents) bool {
+	g, r := c.gate, &c.last
+	// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
+	// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror to be in place.
+	// No channel signals that, so poll.
+	var poll <-chan time.Time
+	memory := g.memory.get(g.dir)
+	if memory.Announced != nil || memory.Repair.Before != nil || len(r.lacks.refused) > 0 || events.hasLock {
+		poll = time.After(time.Second)
+	}
+	select {
+	case <-poll:
+	case <-events.change:
+	case <-events.render:
+	case <-events.lock:
+	case <-g.wake: // another host has announced something new
+	case <-r.looked:
+	case <-r.lookedAside:
+	case <-r.change.nextLook(r.looked): // it is time to ask other hosts again
+	case <-r.aside.nextLook(r.lookedAside):
+	case <-ctx.Done():
+		return false
+	}
+	return true
 }
 
 // note tells both gates the state of their mirror. If the mirror has refused a change, or works again, note also passes that on: to
@@ -92,6 +143,22 @@ func (g *waveGate) note(s *state) {
 		g.memory.update(g.dir, (*gateMemory).repairParts)
 	case fails:
 		g.announce(true) // tells the other hosts that this one has stopped the change
+	}
+}
+
+// addGate adds the gate of the mirror, which may be nil.
+func (s *state) addGate(g *waveGate) {
+	s.gate = g.snapshot()
+	if g != nil && s.gone.IsZero() {
+		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
+		if lock := s.status.GetRestartLock(); lock != "" { // its hosts take a change one by one
+			s.gate.rounds = max(s.gate.rounds, len(g.locks.Others(lock))+1)
+		}
+		for _, p := range s.paces {
+			s.gate.rounds = max(s.gate.rounds, p.Steps.Rounds(g.Store.Policy().MemberCount()))
+			s.gate.Hold = max(s.gate.hold(), p.Hold)
+		}
+		s.status.WavesMs = s.gate.duration().Milliseconds()
 	}
 }
 
