@@ -19,12 +19,6 @@ var stateAlarms = map[mirror.State]string{
 	mirror.StateFailing: alarmcode.MirrorFailing, statePaused: alarmcode.MirrorPaused,
 }
 
-// faultCodes are the alarms that state.faults raises.
-var faultCodes = []string{
-	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorUnpublished, alarmcode.MirrorCutOff, alarmcode.ExpiryUnset,
-	alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed,
-}
-
 // restartTime is how long a service may be away before that is an alarm.
 const restartTime = stall.Limit
 

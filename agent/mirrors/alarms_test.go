@@ -31,17 +31,16 @@ func TestAlarmOfTwoTriggersWithOneCommand(t *testing.T) {
 	spec := func(name, env string) trigger.Spec {
 		return trigger.Spec{Name: name, Path: "/p", Command: `test "$OK" = yes`, Env: []string{"OK=" + env}, Timeout: time.Minute}
 	}
-	m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: t.TempDir()}, Source{}, Setup{
+	m, err := New(&config.MirrorConfig{Name: "m", Prefix: "/p", Dir: t.TempDir()}, slowSource{}, Setup{
 		StateDir: t.TempDir(), Triggers: []trigger.Spec{spec("a", "no"), spec("b", "yes")}, Log: quiet(),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.triggers.Notify(1, []trigger.Change{{Path: "/p/x"}})
-	if m.triggers.RunPending(context.Background(), nil) == nil {
+	if err := m.Once(t.Context()); err == nil {
 		t.Fatal("none failed")
 	}
-	found := alarmsOf([]state{m.state()}, nil, time.Now())
+	found := alarmsOf([]state{stateOfMirror(m)}, nil, time.Now())
 	if why := found[alarmcode.TriggerFailed]["m"].Message; why == "" || strings.Contains(why, "yes") {
 		t.Errorf("it must be there without the command, which can hold a secret: %q", why)
 	}
@@ -72,19 +71,6 @@ func TestAlarmDoesNotBlameAValueThatWasRepaired(t *testing.T) {
 	now := alarmsOf([]state{{status: waits}}, alarmsOf([]state{{status: held}}, nil, time.Now()), time.Now())
 	if got := now[alarmcode.MirrorHeld]["m"].Message; strings.Contains(got, "stopped") || !strings.Contains(got, "web1 is testing") {
 		t.Errorf("the message is %q", got)
-	}
-}
-
-// A command that cannot say itself why it failed has the reason beside what it printed.
-func TestStatusOfACommandThatWasKilled(t *testing.T) {
-	t.Parallel()
-	r := trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "a", Path: "/p", Command: "echo begun; sleep 60", Timeout: 3 * time.Second}}})
-	r.Notify(1, []trigger.Change{{Path: "/p/x"}})
-	if r.RunPending(t.Context(), nil) == nil {
-		t.Fatal("it did not fail")
-	}
-	if got := triggerStatus(r)[0].GetLastOutput(); got != "begun\nrun command: timed out after 3s (if it needs longer, raise `timeout` or --command-timeout)" {
-		t.Errorf("output %q", got)
 	}
 }
 

@@ -3,6 +3,7 @@ package mirrors
 import (
 	"context"
 
+	"syncagent/internal/holdup"
 	"syncagent/sync/mirror"
 )
 
@@ -16,10 +17,10 @@ import (
 
 // carrier takes the states of one mirror to its gates, and brings their rulings back. One goroutine calls its methods in turn.
 type carrier interface {
-	// carry returns the ruling on a state. It returns false if the gates could not be asked; the changes then keep waiting.
-	carry(ctx context.Context, now state) (ruling, bool)
-	// await blocks until the next round is due. It returns false if there will be none.
-	await(ctx context.Context, events mirrorEvents) bool
+	// Carry returns the ruling on a state. It returns false if the gates could not be asked; the changes then keep waiting.
+	Carry(ctx context.Context, now fullState) (ruling, bool)
+	// Await blocks until the next round is due. It returns false if there will be none.
+	Await(ctx context.Context, events mirrorEvents) bool
 }
 
 // mirrorEvents announce that a mirror has another state than the one that it has sent last. Each channel may be nil.
@@ -44,3 +45,20 @@ type gateTurn struct {
 	released  []mirror.Planned // see mirror.Ruling
 	needsLock bool             // it is this host's turn, but the mirror lacks its restart lock
 }
+
+// isDue reports whether the waves let a change through.
+func (t gateTurn) isDue(change []mirror.Planned) bool {
+	return len(change) > 0 && (t.Take || t.needsLock)
+}
+
+// withoutLock returns the turn of a change while the mirror lacks its lock. Nothing of it goes live.
+func (t gateTurn) withoutLock(change []mirror.Planned) gateTurn {
+	if t.isDue(change) {
+		t.Turn = mirror.Turn{Why: waitsForLock}
+	}
+	t.released = nil
+	return t
+}
+
+// waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
+var waitsForLock = holdup.Reason{Kind: holdup.WaitLock}

@@ -13,6 +13,7 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/conflict"
 	"syncagent/internal/filemode"
+	"syncagent/internal/filter"
 	"syncagent/internal/record"
 	"syncagent/p2p"
 	"syncagent/sync/mirror"
@@ -199,4 +200,24 @@ func (s *Set) sharePrefixes() {
 // Conflicts implements fleet.Mirrors.
 func (s *Set) Conflicts() (notices []*apiv1.Alarm, total uint64) {
 	return s.conflicts.reports.notices(s.o.Store.AgentTime())
+}
+
+// serve is answer for a message. Reads reports whether the caller may read a path.
+func (c *conflicts) serve(ctx context.Context, q *apiv1.ConflictQuestion, reads func(path string) bool) (*apiv1.ReportMirrorResponse, error) {
+	prefix, badPrefix := record.CleanPrefix(q.GetPrefix())
+	patterns, badPatterns := filter.New(q.GetInclude(), q.GetExclude())
+	found, badFound := conflictsOf(q.GetFound())
+	saved, badSaved := conflictsOf(q.GetSaved())
+	if err := errors.Join(badPrefix, badPatterns, badFound, badSaved); err != nil {
+		return nil, kv.BadRequest("conflicts: %v", err)
+	}
+	takes := func(path string) bool {
+		below := path != prefix && record.Covers(prefix, path) && !record.HiddenBelow(prefix, path)
+		return below && patterns.Takes(record.Relative(prefix, path)) && reads(path)
+	}
+	open, err := c.answer(ctx, prefix, takes, conflict.Request{Found: found, Saved: saved})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.ReportMirrorResponse{Conflicts: &apiv1.ConflictAnswer{Open: conflictMessages(open)}}, nil
 }

@@ -24,8 +24,8 @@ func notForAll(title, what string) error {
 		WithHint("run the command without --all-hosts on each affected host; syncagent hosts shows their alarms")
 }
 
-// local describes, for notForAll, a hold of a kind that never has markers; empty if there is none.
-func (h holds) local(removesText bool) string {
+// localHold describes, for notForAll, a hold of a kind that never has markers; empty if there is none.
+func localHold(h holds, removesText bool) string {
 	switch {
 	case removesText:
 		return "holds the removal of a template's file"

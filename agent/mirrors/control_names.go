@@ -17,9 +17,9 @@ func (s *Set) namesakes(name string, stopped bool) ([]listed, error) {
 	services, others := s.services.namesakes(name, stopped)
 	var all []listed
 	for _, one := range s.current().listed() {
-		o := one.outline()
+		o := one.Outline()
 		// The directory of a service that has moved into the agent still names that service.
-		byDir := o.dir == name && !slices.ContainsFunc(services, func(other listed) bool { return other.outline().dir == name })
+		byDir := o.dir == name && !slices.ContainsFunc(services, func(other listed) bool { return other.Outline().dir == name })
 		if o.name == name || byDir {
 			all = append(all, one)
 		}
@@ -67,11 +67,11 @@ func choose(name string, all []listed, concerns func(listed) (bool, error)) (lis
 	for _, one := range all {
 		concerned, err := concerns(one)
 		if err != nil {
-			return nil, api.Errorf(kv.CodeOf(err), "%q fits several mirrors, and the mirror of %s cannot be asked: %w", name, one.outline().dir, err).
+			return nil, api.Errorf(kv.CodeOf(err), "%q fits several mirrors, and the mirror of %s cannot be asked: %w", name, one.Outline().dir, err).
 				WithHint("name the one that you mean by its directory")
 		}
 		if concerned {
-			chosen, dirs = one, append(dirs, one.outline().dir)
+			chosen, dirs = one, append(dirs, one.Outline().dir)
 		}
 	}
 	if len(dirs) > 1 {

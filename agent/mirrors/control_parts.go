@@ -36,7 +36,7 @@ func (s *Set) checkOtherParts(ctx context.Context, title string, sources []strin
 	if !granted.has(apiv1.MirrorHold_KIND_REFUSED, apiv1.MirrorHold_KIND_STOPPED, apiv1.MirrorHold_KIND_ON_TRIAL) {
 		return nil
 	}
-	rest, err := s.unmirroredParts(writes)
+	rest, err := s.waves.unmirroredParts(writes, s.Selection())
 	if err != nil || len(rest) == 0 {
 		return err
 	}
@@ -51,8 +51,8 @@ func (s *Set) checkOtherParts(ctx context.Context, title string, sources []strin
 		WithHint("run the command on a host that mirrors the whole write, or without --all-hosts on each host")
 }
 
-// sources returns the prefix or the single value of a mirror, or what its template reads.
-func (s *state) sources() []string {
+// sourcesOf returns the prefix or the single value of a mirror, or what its template reads.
+func sourcesOf(s *state) []string {
 	mode, prefix := s.status.GetMode(), s.status.GetPrefix()
 	if mode == api.ModeTemplate {
 		return s.uses
@@ -105,25 +105,6 @@ func (s *Set) hostWithOwnPart(ctx context.Context, sources []string, writes []cr
 	defer snap.Close()
 	prefix, err := snap.FirstWritten(ctx, writes, slices.Sorted(maps.Keys(owners)))
 	return owners[prefix], err
-}
-
-// unmirroredParts returns the versions of some writes that no mirror of this host takes, and that nobody has confirmed or replaced.
-func (s *Set) unmirroredParts(writes []crdtstore.Item) ([]mirror.Planned, error) {
-	var asked, rest []mirror.Planned
-	for _, w := range writes {
-		asked = append(asked, mirror.Planned{Version: w.Version})
-	}
-	parts, err := ownPartsOf(s.o.Store, "/", asked)
-	takes := s.Selection()
-	for _, p := range parts {
-		if !p.isReplaced() && !takes(p.Path) {
-			rest = append(rest, p.Planned)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return awaitedOf(s.o.Store, rest, true)
 }
 
 // hostThatLacks names a connected host on which one mirror has both a marked path and an outdated file for the rest, and the path of that

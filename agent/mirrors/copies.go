@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/kv"
+	"syncagent/agent/mirrors/internal/parallel"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
 	"syncagent/internal/erasure"
@@ -179,11 +180,11 @@ func (s *Set) askCopies(ctx context.Context, paths *askedPaths) []*holder {
 	defer cancel()
 	var all []*holder
 	for _, one := range s.list() {
-		reads, ask := one.mayHave()
+		reads, ask := one.MayHave()
 		if !ask {
 			continue
 		}
-		h := &holder{mirror: one, state: one.state()}
+		h := &holder{mirror: one, state: one.State()}
 		isTemplate := h.state.status.GetMode() == api.ModeTemplate
 		if isTemplate && len(reads) == 0 && h.state.word() != mirror.StateOK { // it has not said yet what it reads
 			reads = []string{"/"}
@@ -197,15 +198,15 @@ func (s *Set) askCopies(ctx context.Context, paths *askedPaths) []*holder {
 		return nil
 	}
 	q := paths.question()
-	inParallel(len(all), func(i int) { all[i].err = all[i].ask(ctx, q) })
+	parallel.Each(len(all), func(i int) { all[i].err = all[i].ask(ctx, q) })
 	return all
 }
 
 // ask sets copies and uses. A service takes one question at a time.
 func (h *holder) ask(ctx context.Context, q *apiv1.MirrorCopiesQuestion) error {
-	result, err := h.mirror.do(ctx, &apiv1.MirrorCommand{Copies: q})
+	result, err := h.mirror.Do(ctx, &apiv1.MirrorCommand{Copies: q})
 	for err != nil && kv.CodeOf(err) == api.CodeBusy && pause.For(ctx, copiesAgain) {
-		result, err = h.mirror.do(ctx, &apiv1.MirrorCommand{Copies: q})
+		result, err = h.mirror.Do(ctx, &apiv1.MirrorCommand{Copies: q})
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:

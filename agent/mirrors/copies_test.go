@@ -16,6 +16,7 @@ import (
 	"syncagent/agent/staging"
 	"syncagent/crdtstore"
 	"syncagent/internal/erasure"
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/test/testkit"
 )
@@ -257,7 +258,7 @@ func TestG16_MirrorKnowsTheCopyOfARolloutByItsTarget(t *testing.T) {
 		w.bootAllButLast()
 		w.beginRollout("rolled")
 		time.Sleep(simSettle)
-		copied, _ := h.running().current().list[0].Progress("/app/logo")
+		copied := h.running().current().list[0].File(progress.PathVersion{Path: "/app/logo"}, true)
 		h.pause()
 		w.settle(map[string]string{"logo": "later"})
 		w.wantObstacle(h, w.planErasure("/app/logo"), "", "") // the copy is the floor of its own path

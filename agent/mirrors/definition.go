@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"cmp"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -87,20 +86,4 @@ func (d *definer) definition(t *template.Source) progress.Definition {
 	slices.Sort(masked)
 	d.cached, d.madeOf = progress.DefinitionOf(literal, masked), madeOf
 	return d.cached
-}
-
-// namesOfHost returns the names in the configuration and in the operating system, each also without its domain.
-func namesOfHost(c *config.Config) (names []string) {
-	hostname, _ := os.Hostname() // then no command has it either
-	for _, name := range []string{c.AgentName(), hostname} {
-		short, _, _ := strings.Cut(name, ".")
-		names = append(names, name, short)
-	}
-	return slices.Compact(names)
-}
-
-// hostNames returns all names of this host. Some may be empty.
-func (s *Set) hostNames() []string {
-	alias, _ := s.names()
-	return slices.Concat([]string{alias}, s.otherNames)
 }

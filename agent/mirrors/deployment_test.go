@@ -311,7 +311,7 @@ func TestConfirmationOutlastsTheBackendsThatComeDuringAProbe(t *testing.T) {
 		w.register("extra", "up")
 		d.pass(4 * time.Second)
 		first := w.hosts[0]
-		_, err := first.running().current().list[0].do(w.t.Context(), &apiv1.MirrorCommand{Confirm: true})
+		_, err := first.running().current().list[0].Do(w.t.Context(), &apiv1.MirrorCommand{Confirm: true})
 		w.must(err)
 		d.replace(1, 1)
 		d.pass(simSettle / 2)
@@ -379,7 +379,7 @@ func TestConfirmationForcesNoLaterValueOfANewList(t *testing.T) {
 		d.pass(simSettle)
 		w.register("extra", "up")
 		d.pass(4 * time.Second)
-		_, err := first.running().current().list[0].do(w.t.Context(), &apiv1.MirrorCommand{Confirm: true})
+		_, err := first.running().current().list[0].Do(w.t.Context(), &apiv1.MirrorCommand{Confirm: true})
 		w.must(err)
 		write(w.t, w.store, crdtstore.Op{Path: "/keys/later", Value: []byte("unconfirmed"), Expires: time.Now().Add(time.Hour)})
 		d.pass(simSettle)

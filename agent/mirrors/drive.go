@@ -14,17 +14,17 @@ func (one *Mirror) drive(ctx context.Context, c carrier) {
 		events.lock = one.ownLock.Changes() // before the lock is read, so that no change of it is missed
 		at := one.Snapshot()
 		change, aside := at.Waiting(), at.Aside()
-		now := one.stateAt(at)
+		now := fullState{state: one.stateAt(at)}
 		now.lacksLock = lock.lacks(change, aside)
 		now.changes = one.changesAt(at)
 
-		r, answered := c.carry(ctx, now)
+		r, answered := c.Carry(ctx, now)
 		if answered {
 			one.Decide(lock.decision(r, change, aside)) // the restart lock may still keep a change back
 		}
 
 		events.hasLock = one.ownLock != nil && one.ownLock.Grant() != ""
-		if !c.await(ctx, events) {
+		if !c.Await(ctx, events) {
 			return
 		}
 	}

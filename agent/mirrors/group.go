@@ -20,10 +20,9 @@ import (
 
 // group are the mirrors and templates of one configuration.
 type group struct {
-	list    []*Mirror
-	gates   map[*Mirror]*waveGate // the first gate of each mirror; nil for one without waves
-	hasSelf bool                  // they depend on the name of this host
-	name    string                // with hasSelf, the one that they were made for; empty: it had none
+	list    []*local
+	hasSelf bool   // they depend on the name of this host
+	name    string // with hasSelf, the one that they were made for; empty: it had none
 }
 
 // recipe is all that a mirror of the configuration is made of, beside settings that need a restart of the agent.
@@ -37,27 +36,21 @@ type recipe struct {
 	lacks    string
 }
 
-func (one *Mirror) recipe() recipe {
+func (one *local) recipe() recipe {
 	r := one.madeOf
-	r.target, r.lacks = one.target, one.lacks()
+	r.target, r.lacks = one.Target(), one.lacks()
 	return r
-}
-
-func (g *group) add(one *Mirror, gate *waveGate) {
-	g.list = append(g.list, one)
-	g.gates[one] = gate
 }
 
 // keepUnchanged replaces each mirror by the one of an earlier group that is made of the same, so that this one runs on.
 func (g *group) keepUnchanged(earlier *group) {
-	byTitle := make(map[string]*Mirror, len(earlier.list))
+	byTitle := make(map[string]*local, len(earlier.list))
 	for _, one := range earlier.list {
 		byTitle[one.title] = one
 	}
 	for i, one := range g.list {
-		if old := byTitle[one.title]; old != nil && !old.isValue.Load() && reflect.DeepEqual(old.recipe(), one.recipe()) {
-			g.list[i], g.gates[old] = old, earlier.gates[old]
-			delete(g.gates, one)
+		if old := byTitle[one.title]; old != nil && !old.IsValue() && reflect.DeepEqual(old.recipe(), one.recipe()) {
+			g.list[i] = old
 			delete(byTitle, one.title)
 		}
 	}
@@ -66,10 +59,10 @@ func (g *group) keepUnchanged(earlier *group) {
 // build makes the mirrors of a configuration, and touches nothing. If this host lacks something that one of them needs, only that one
 // stays closed. An invalid trigger file holds up neither the other triggers nor the files. Nor does a triggers_dir that hangs.
 func (s *Set) build(written *config.Config) (*group, error) {
-	g := &group{gates: map[*Mirror]*waveGate{}}
+	g := &group{}
 	self := s.selfOf(g)
-	c, patterns := self.config(written)
-	files, hung := s.disk.survey(c)
+	c, patterns := withSelf(self, written)
+	files, hung := survey(&s.disk, c)
 	answering := *c
 	answering.Templates = slices.DeleteFunc(slices.Clone(c.Templates), func(t config.TemplateConfig) bool { return hung[t.Destination] })
 	roots, taken := []string{}, c.OwnFiles()
@@ -86,7 +79,7 @@ func (s *Set) build(written *config.Config) (*group, error) {
 		}
 		configured = append(configured, one)
 	}
-	var ofRoots []*Mirror
+	var ofRoots []*local
 	for i := range c.Mirrors {
 		mc := &c.Mirrors[i]
 		setup := s.setup(c, "mirror", mc.Title())
@@ -125,13 +118,14 @@ func (s *Set) build(written *config.Config) (*group, error) {
 				one.closed = err.Error()
 			}
 		default:
-			roots, ofRoots = append(roots, one.target), append(ofRoots, one)
+			roots, ofRoots = append(roots, one.Target()), append(ofRoots, one)
 		}
 		key := mc.Dir // as it is written: the memory of the waves has that
-		if one.value != nil {
-			key = one.target
+		if setup.Kind.File != "" {
+			key = one.Target()
 		}
-		g.add(one, s.waves.newGate(key, one.waveSettings()))
+		one.gate = s.waves.newGate(key, one.Waves())
+		g.list = append(g.list, one)
 	}
 	// The configuration refuses paths that overlap, so a symbolic link must lead there.
 	for i, err := range mirror.CheckEachDir(roots, taken) {
@@ -146,7 +140,11 @@ func (s *Set) build(written *config.Config) (*group, error) {
 			return nil, badConfig("templates", i, err)
 		}
 		one.madeOf = recipe{template: tc}
-		g.add(one, s.waves.newGate(tc.Destination, one.waveSettings()))
+		one.gate = s.waves.newGate(tc.Destination, one.Waves())
+		g.list = append(g.list, one)
+	}
+	for _, one := range g.list {
+		one.Disable(one.closed, one.hung)
 	}
 	return g, nil
 }
@@ -174,7 +172,11 @@ func (s *Set) setup(c *config.Config, kind, title string) Setup {
 	return Setup{StateDir: filepath.Join(c.DataDir, "mirrors"), Host: c.AgentName(), Round: s.round, Log: s.o.Log.With(kind, title), Poll: s.o.Poll}
 }
 
-func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
+func (s *Set) agent(rollouts func() []string) Agent {
+	return Agent{Prepare: s.prepare, HostNames: s.hostNames, Rollouts: rollouts, Disk: &s.disk}
+}
+
+func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*local, error) {
 	closed := spec.Closed(mc)
 	if closed != "" { // it does not run, but has a status
 		open := *mc
@@ -189,12 +191,11 @@ func (s *Set) newMirror(mc *config.MirrorConfig, setup Setup) (*Mirror, error) {
 	if err != nil {
 		return nil, err
 	}
-	one.closed, one.rollouts = closed, store.Listed
-	one.definer.setNames(s.hostNames)
-	return one, nil
+	inAgent := NewLocal(one, s.agent(store.Listed))
+	return &local{Local: inAgent, title: mc.Title(), closed: closed, triggerErr: setup.Unread}, nil
 }
 
-func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Setup, hung bool) (*Mirror, error) {
+func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Setup, hung bool) (*local, error) {
 	var err error
 	closed, file := "", filepath.Clean(tc.Destination)
 	if !hung {
@@ -217,9 +218,7 @@ func (s *Set) newTemplate(tc *config.TemplateConfig, c *config.Config, setup Set
 	if err != nil {
 		return nil, err
 	}
-	one.definer.setNames(s.hostNames)
-	one.closed, one.hung = closed, hung
-	return one, nil
+	return &local{Local: NewLocal(one, s.agent(nil)), title: tc.Title(), closed: closed, hung: hung}, nil
 }
 
 // overlapping returns the triggers for paths below a prefix, or above it.
@@ -243,7 +242,7 @@ func (g *group) missing() string {
 }
 
 // lacks returns what keeps the mirror closed or its triggers from running; empty: nothing.
-func (one *Mirror) lacks() string {
+func (one *local) lacks() string {
 	if one.hung {
 		return one.closed + one.triggerErr + one.title + " hangs"
 	}
@@ -253,11 +252,11 @@ func (one *Mirror) lacks() string {
 // newlyClosed returns an error if a mirror is closed for a reason that none had before.
 func (g *group) newlyClosed(before *group) error {
 	for i, one := range g.list {
-		if one.closed == "" || slices.ContainsFunc(before.list, func(b *Mirror) bool { return b.closed == one.closed }) {
+		if one.closed == "" || slices.ContainsFunc(before.list, func(b *local) bool { return b.closed == one.closed }) {
 			continue
 		}
 		key := fmt.Sprintf("mirrors[%d]", i)
-		if one.template != nil {
+		if one.madeOf.template != nil {
 			key = "template " + one.title
 		}
 		return &api.Error{Code: api.CodeBadConfig, Message: key + ": " + one.closed, Hint: "correct it, then: syncagent reload"}

@@ -100,7 +100,7 @@ func (s *services) noteHeld(r *apiv1.ReportMirrorRequest) {
 }
 
 // reportsHeld reports whether this is no service, but syncagent-services speaking for the files of one that has ended.
-func (one *service) reportsHeld() bool { return one.status.GetCause() == alarmcode.CauseEnded }
+func (one *service) reportsHeld() bool { return one.last.status.GetCause() == alarmcode.CauseEnded }
 
 // isFollower reports whether this is the mirror of syncagent-services itself.
 func (one *service) isFollower() bool { return one.Prefix == api.ServicesPrefix }

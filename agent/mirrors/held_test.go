@@ -146,7 +146,7 @@ func TestReportOfHeldFilesIsAskedOnlyWithoutAList(t *testing.T) {
 	m.restart()
 	m.says(heldReport())
 	asked := func() bool {
-		_, ask := m.listed()[0].mayHave()
+		_, ask := m.listed()[0].MayHave()
 		return ask
 	}
 	without := asked()

@@ -3,30 +3,22 @@ package mirrors
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"syncagent/agent/config"
-	"syncagent/internal/record"
 	"syncagent/internal/sys/stall"
 	"syncagent/sync/mirror"
-	"syncagent/sync/trigger"
 )
 
 // A call to a mount that hangs cannot be cancelled, so only the goroutine of a mirror may make one. A mirror whose path hangs is left out
 // when a group is made, until Set.Retry finds that it answers. One that hangs at the end of its group is left behind. It keeps the lock of
 // its journal, so its successor begins only after it has ended.
 
-const (
-	hangCheck = time.Second // how often the end of a group looks whether it waits for a mirror that hangs
-	atOnce    = 32          // paths that are probed, each of which may take a thread, or hosts that are asked
-)
+// hangCheck is how often a mirror that is to end looks whether it hangs.
+const hangCheck = time.Second
 
 // paths finds out whether paths can be looked up. The zero value is ready, and safe for concurrent use.
 type paths struct {
@@ -88,77 +80,6 @@ func (p *paths) touch(path string) {
 	} else {
 		_, _ = filepath.EvalSymlinks(path) // an error is an answer, too
 	}
-}
-
-// triggerFiles are the triggers of a directory, and what is wrong with others.
-type triggerFiles struct {
-	specs []trigger.Spec
-	err   error
-}
-
-// survey reads the directories of triggers, and finds the paths of a configuration that hang.
-func (p *paths) survey(c *config.Config) (files map[string]triggerFiles, hung map[string]bool) {
-	dirs := c.TriggerDirs()
-	read := make([]triggerFiles, len(dirs))
-	inParallel(len(dirs), func(i int) {
-		read[i].specs, read[i].err = stall.Read(dirs[i], func() ([]trigger.Spec, error) {
-			p.touch(dirs[i])
-			return c.LoadTriggers(dirs[i])
-		})
-	})
-	all := slices.Clone(dirs)
-	for i := range c.Mirrors {
-		all = append(all, c.Mirrors[i].Target())
-	}
-	for i := range c.Templates {
-		all = append(all, c.Templates[i].Destination)
-	}
-	files, hung = map[string]triggerFiles{}, p.hanging(all)
-	for i, dir := range dirs {
-		files[dir] = read[i]
-		if hung[dir] { // nobody can tell whether a link leads from there into a mirror
-			files[dir] = triggerFiles{err: fmt.Errorf("%s: %w", dir, stall.ErrHangs)}
-		}
-	}
-	return files, hung
-}
-
-// inParallel calls look with each number below n.
-func inParallel(n int, look func(i int)) {
-	var all errgroup.Group
-	all.SetLimit(atOnce)
-	for i := range n {
-		all.Go(func() error { look(i); return nil })
-	}
-	_ = all.Wait() // none fails
-}
-
-// hanging returns the paths that hang. It overwrites its argument.
-func (p *paths) hanging(rest []string) map[string]bool {
-	hung := map[string]bool{}
-	// An answer may have come from a cache that has expired while another path took its time. So the last round has to be a quick one.
-	for before := -1; len(hung) > before; {
-		before = len(hung)
-		hangs := make([]bool, len(rest))
-		inParallel(len(rest), func(i int) { hangs[i] = p.hangs(rest[i]) })
-		for i, path := range rest {
-			if hangs[i] {
-				hung[path] = true
-			}
-		}
-		rest = slices.DeleteFunc(rest, func(path string) bool { return hung[path] })
-	}
-	return hung
-}
-
-// hangsBelow reports whether a directory, or a path in it, is among those that hang.
-func hangsBelow(dir string, hung map[string]bool) bool {
-	for path := range hung {
-		if record.Covers(filepath.Clean(dir), filepath.Clean(path)) {
-			return true
-		}
-	}
-	return false
 }
 
 // runUnlessHung is Run, but does not wait for a mirror that hangs after the end of ctx.

@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"cmp"
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"syncagent/agent/api/reasons"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/pause"
 	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
 )
@@ -88,13 +86,13 @@ func openKeeper(store keeperStore, file string, log *slog.Logger) *keeper {
 }
 
 // look takes the states of all mirrors, with their changes.
-func (k *keeper) look(mirrors []state, now time.Time) {
+func (k *keeper) look(mirrors []fullState, now time.Time) {
 	present, deadlines := map[string]bool{}, map[string]time.Time{}
 	for i := range mirrors {
 		m := &mirrors[i]
 		key := cmp.Or(m.key, m.status.GetDir()) + " " + m.status.GetPrefix()
-		runs := m.goodVersions()
-		mayStayBehind := m.guarded || m.gate != nil || m.good.known || len(runs) > 0 || m.status.GetCause() == alarmcode.CauseNoRoom
+		runs := goodVersions(m)
+		mayStayBehind := m.guarded || m.gated || m.good.known || len(runs) > 0 || m.status.GetCause() == alarmcode.CauseNoRoom
 		if k.mirrors[key] == nil && !mayStayBehind {
 			continue
 		}
@@ -102,10 +100,10 @@ func (k *keeper) look(mirrors []state, now time.Time) {
 		k.mirrors[key], present[key] = its, true
 		k.noteVersions(its, m, runs)
 		k.noteState(its, m, now)
-		if !mayStayBehind && m.namesItsVersions() && len(its.Versions) == 0 && its.Frozen.IsZero() {
+		if !mayStayBehind && namesItsVersions(m) && len(its.Versions) == 0 && its.Frozen.IsZero() {
 			delete(k.mirrors, key)
 		}
-		if m.gate != nil {
+		if m.gated {
 			deadlines[m.status.GetName()] = its.deadline()
 		}
 	}
@@ -119,7 +117,7 @@ func (k *keeper) look(mirrors []state, now time.Time) {
 }
 
 // goodVersions returns the last good versions that the store has replaced, by path.
-func (s *state) goodVersions() map[string]record.Version {
+func goodVersions(s *fullState) map[string]record.Version {
 	runs := map[string]record.Version{}
 	for _, p := range slices.Concat(s.unrendered, s.aside, s.waiting, s.refused, s.good.behind) { // the last one knows best
 		if !p.Had.IsZero() {
@@ -130,11 +128,11 @@ func (s *state) goodVersions() map[string]record.Version {
 }
 
 // namesItsVersions reports whether goodVersions is complete.
-func (s *state) namesItsVersions() bool {
+func namesItsVersions(s *fullState) bool {
 	return s.word() == mirror.StateOK || s.word() == mirror.StateIncomplete && s.good.known
 }
 
-func (k *keeper) noteVersions(its *keptFiles, m *state, runs map[string]record.Version) {
+func (k *keeper) noteVersions(its *keptFiles, m *fullState, runs map[string]record.Version) {
 	if its.Versions == nil {
 		its.Versions = map[string]*keptVersion{}
 	}
@@ -149,7 +147,7 @@ func (k *keeper) noteVersions(its *keptFiles, m *state, runs map[string]record.V
 		k.changed = true
 	}
 	held := m.word() == mirror.StateHeld && m.good.known // backends come and go behind it
-	if !m.namesItsVersions() && !held {
+	if !namesItsVersions(m) && !held {
 		return
 	}
 	for path, v := range its.Versions {
@@ -163,7 +161,7 @@ func (k *keeper) noteVersions(its *keptFiles, m *state, runs map[string]record.V
 	}
 }
 
-func (k *keeper) noteState(its *keptFiles, m *state, now time.Time) {
+func (k *keeper) noteState(its *keptFiles, m *fullState, now time.Time) {
 	k.changed = k.changed || !its.Removed.IsZero()
 	its.Removed, its.missed = time.Time{}, 0
 	switch {
@@ -171,12 +169,12 @@ func (k *keeper) noteState(its *keptFiles, m *state, now time.Time) {
 		uses := []string{m.source()}
 		k.changed = k.changed || (!its.Frozen.IsZero() && !slices.Equal(uses, its.Uses)) // earlier releases kept all neighbours of a single file
 		its.Uses = uses
-	case m.namesItsVersions(), len(its.Uses) == 0:
+	case namesItsVersions(m), len(its.Uses) == 0:
 		its.Uses = m.uses
 	}
 	switch {
 	case m.word() == mirror.StateSyncing: // the outcome is not known
-	case !m.namesItsVersions():
+	case !namesItsVersions(m):
 		k.freeze(its, now)
 	case !its.Frozen.IsZero():
 		its.thawed++
@@ -271,26 +269,4 @@ func (k *keeper) addDeadlines(code string, alarms map[string]alarm.Alarm) map[st
 		}
 	}
 	return dated
-}
-
-// leastHistory is the least store.history.
-const leastHistory = 7 * 24 * time.Hour
-
-// warnWhileUnkept logs the deadline of each refused change, until ctx ends. It is for a mirror that no agent knows.
-func (one *Mirror) warnWhileUnkept(ctx context.Context) {
-	warned := false
-	for one.guarded && pause.ForBeat(ctx, overdueInterval) {
-		refused := one.valuesOf(one.Snapshot().Refused())
-		if len(refused) > 0 && !warned {
-			first := time.Now()
-			for _, p := range refused {
-				if written := writtenAt(p.Version, first); written.Before(first) {
-					first = written
-				}
-			}
-			cmp.Or(one.log, slog.Default()).Warn("repair the stopped change in time: the agent keeps the last good files of this mirror only in its history",
-				"until", api.UTC(first.Add(leastHistory)))
-		}
-		warned = len(refused) > 0
-	}
 }

@@ -46,7 +46,7 @@ func newKeeperBench(t *testing.T) *keeperBench {
 	return b
 }
 
-func (b *keeperBench) looks(n int, mirrors ...state) {
+func (b *keeperBench) looks(n int, mirrors ...fullState) {
 	for range n {
 		b.look(mirrors, b.now)
 		b.now = b.now.Add(overdueInterval)
@@ -55,17 +55,17 @@ func (b *keeperBench) looks(n int, mirrors ...state) {
 
 func (b *keeperBench) restart() {
 	b.Keep(nil, nil)
-	b.now = b.now.Add(2 * leastHistory)
+	b.now = b.now.Add(2 * (7 * 24 * time.Hour))
 	b.keeper = openKeeper(b, b.file.Name(), quiet())
 }
 
-func appMirror(word mirror.State) state {
-	s := state{status: &apiv1.Mirror{Name: "app", Dir: "/out", Prefix: "/app", State: string(word)}}
+func appMirror(word mirror.State) fullState {
+	s := fullState{status: &apiv1.Mirror{Name: "app", Dir: "/out", Prefix: "/app", State: string(word)}}
 	s.good.known = word == mirror.StateOK || word == mirror.StateIncomplete
 	return s
 }
 
-func refusingMirror() state {
+func refusingMirror() fullState {
 	s := appMirror(mirror.StateIncomplete)
 	s.refused = []mirror.Planned{{Path: "/app/site", Had: goodSite}}
 	return s
@@ -146,13 +146,13 @@ func TestKeeperFreezesAPlainMirrorWhileItWaitsForRoom(t *testing.T) {
 }
 
 func TestAlarmOfWavesNamesTheDeadlineForNewHosts(t *testing.T) {
-	for _, gate := range []*gateState{nil, {}} {
+	for _, gated := range []bool{false, true} {
 		b, m := newKeeperBench(t), refusingMirror()
-		m.gate = gate
+		m.gated = gated
 		b.looks(1, m)
 		got := b.addDeadlines(alarmcode.MirrorIncomplete, map[string]alarm.Alarm{"app": {Message: "refused"}})["app"]
-		if strings.HasPrefix(got.Message, "refused; after 2030-01-08") != (gate != nil) || got.Deadline.IsZero() != (gate == nil) {
-			t.Errorf("waves %t: %+v", gate != nil, got)
+		if strings.HasPrefix(got.Message, "refused; after 2030-01-08") != gated || got.Deadline.IsZero() == gated {
+			t.Errorf("waves %t: %+v", gated, got)
 		}
 	}
 }

@@ -120,20 +120,3 @@ func (one *Mirror) MakeRoom() error {
 	}
 	return one.value.MakeRoom(!one.single)
 }
-
-// followValue replaces the mirrors of the agent whose prefix has turned out to be a single value.
-func (s *Set) followValue() {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	last := s.last()
-	if !slices.ContainsFunc(last.list, func(one *Mirror) bool { return one.isValue.Load() }) {
-		return
-	}
-	next, err := s.build(s.config)
-	if err != nil {
-		s.o.Log.Error("a mirror cannot become that of a single file", "error", err)
-		return
-	}
-	next.keepUnchanged(last)
-	s.schedule(s.config, next)
-}

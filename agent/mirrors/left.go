@@ -6,6 +6,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/mirrors/internal/parallel"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )
@@ -70,5 +71,5 @@ func (s *Set) sayLeftFar(ctx context.Context) {
 			far = append(far, member)
 		}
 	}
-	inParallel(len(far), func(i int) { _, _ = s.o.Ask(ctx, far[i], leftNotice()) })
+	parallel.Each(len(far), func(i int) { _, _ = s.o.Ask(ctx, far[i], leftNotice()) })
 }

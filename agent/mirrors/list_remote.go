@@ -37,35 +37,38 @@ func (s *services) inOrder() []*service {
 	})
 }
 
-func (r remote) outline() outline {
+func (r remote) Outline() outline {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
 	return r.one.outline()
 }
 
+func (r remote) Gate() *waveGate {
+	r.all.mu.Lock()
+	defer r.all.mu.Unlock()
+	return r.one.gate
+}
+
 func (one *service) outline() outline {
 	return outline{
 		name: one.shownAs, dir: one.Dir, key: one.memoryName(), journal: one.Journal, mode: one.Mode, prefix: one.Prefix,
-		value: one.singleValue(), uses: one.Uses, lock: one.Lock, rollouts: one.Rollouts, gate: one.gate, paused: one.word() == statePaused,
+		value: one.singleValue(), uses: one.Uses, lock: one.Lock, rollouts: one.Rollouts, paused: one.last.word() == statePaused,
 		service: true, end: one.End, expected: one.mayStillReport(), removed: one.removed, followsGroups: one.followsGroups(),
 	}
 }
 
-func (r remote) state() state {
-	now := r.stateWithChanges()
-	now.changes = changes{}
-	return now
-}
+func (r remote) State() state { return r.FullState().state }
 
-func (r remote) stateWithChanges() state {
+func (r remote) FullState() fullState {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
-	one, now := r.one, r.one.state
+	one, now := r.one, r.one.last
 	now.key, now.value, now.uses = one.memoryName(), one.singleValue(), one.Uses
 	now.include, now.exclude = one.Include, one.Exclude
 	now.expected, now.stoppedForTrial = one.mayStillReport(), one.isStoppedForTrial()
 	now.status = proto.CloneOf(now.status)
-	now.addGate(one.gate)
+	now.gone = one.gone
+	one.gate.describe(&now.state)
 	now.status.Name, now.status.Service = one.shownAs, ""
 	if one.shownAs != one.Dir {
 		now.status.Service = one.shownAs
@@ -73,13 +76,13 @@ func (r remote) stateWithChanges() state {
 	return now
 }
 
-func (r remote) selection() func(path string) bool {
+func (r remote) Selection() func(path string) bool {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
 	return r.one.selection()
 }
 
-func (r remote) mayHave() (prefixes []string, ask bool) {
+func (r remote) MayHave() (prefixes []string, ask bool) {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
 	if r.one.reportsHeld() && r.all.held.byDir != nil { // that list says more
@@ -89,7 +92,7 @@ func (r remote) mayHave() (prefixes []string, ask bool) {
 	return o.reads(), true
 }
 
-func (r remote) ask(q filesQuestion) {
+func (r remote) Ask(q filesQuestion) {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
 	one := r.one
@@ -102,8 +105,8 @@ func (r remote) ask(q filesQuestion) {
 	}
 }
 
-// file returns the last answer of the service. Until it has answered, the file counts as missing.
-func (r remote) file(p progress.PathVersion, _ bool) fileState {
+// File returns the last answer of the service. Until it has answered, the file counts as missing.
+func (r remote) File(p progress.PathVersion, _ bool) fileState {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
 	switch one := r.one; {
@@ -119,8 +122,8 @@ func (r remote) file(p progress.PathVersion, _ bool) fileState {
 
 var errServiceDown = api.Errorf(api.CodePrecondition, "its service does not run")
 
-func (r remote) do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error) {
-	switch o := r.outline(); {
+func (r remote) Do(ctx context.Context, c *apiv1.MirrorCommand) (*apiv1.MirrorResult, error) {
+	switch o := r.Outline(); {
 	case o.isGone():
 		return nil, errServiceDown
 	case c.GetCopies() != nil:

@@ -27,8 +27,9 @@ type lockState struct {
 	lacks   bool
 }
 
-func (s *state) lockState() lockState {
-	return lockState{prefix: s.status.GetRestartLock(), anyLock: s.status.GetName() == api.FollowerName, lacks: s.lacksLock}
+// lockStateOf leaves out whether the mirror lacks its lock, which only a fullState says.
+func lockStateOf(s *state) lockState {
+	return lockState{prefix: s.status.GetRestartLock(), anyLock: s.status.GetName() == api.FollowerName}
 }
 
 // setLock is for the first gate of a mirror.
@@ -55,7 +56,7 @@ func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict 
 	if hasNoLock || v.Take {
 		return v
 	}
-	repairs := !v.Held && g.locks.HoldsAndFails(lock.prefix, lock.anyLock)
+	repairs := !v.Held && g.Locks.HoldsAndFails(lock.prefix, lock.anyLock)
 	skipsWait := repairs || (g.LockOnly && !v.Obstacle.Refused)
 	if left := firstAfter - time.Since(g.asked.since); left > 0 {
 		if skipsWait { // the waves might look again only after the hold of another host
@@ -66,7 +67,7 @@ func (g *waveGate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict 
 	if skipsWait {
 		return wave.Verdict{Take: true, Step: max(v.Step, 1), Hosts: v.Hosts}
 	}
-	g.locks.Watch(lock.prefix, heldLook)
+	g.Locks.Watch(lock.prefix, heldLook)
 	if isFailedCheck(v.Obstacle) { // another mirror of this host may pass its own at any time, see checkedApart
 		v.Again = min(v.Again, time.Second)
 	}
@@ -103,7 +104,7 @@ type checkedWrites struct {
 // noteChecked tells the other gates of the host what the mirror has checked under its lock. That is nothing unless it works, and lacks
 // no value. It is called on the first gate.
 func (g *waveGate) noteChecked(s *state, works bool) {
-	checked := checkedWrites{lock: s.lockState().prefix, writes: writeSet{}}
+	checked := checkedWrites{lock: s.status.GetRestartLock(), writes: writeSet{}}
 	if works && s.status.GetPending() == 0 && checked.lock != "" && g.Tests&testsCheck != 0 {
 		for _, p := range g.memory.get(g.dir).Tried.list() {
 			checked.writes[p.Version.Write.String()] = true
@@ -116,9 +117,9 @@ func (g *waveGate) noteChecked(s *state, works bool) {
 func (g *waveGate) lockMates() []record.PublicKey {
 	lock := g.lockState()
 	if lock.anyLock {
-		return g.locks.OthersOfAny()
+		return g.Locks.OthersOfAny()
 	}
-	return g.locks.Others(lock.prefix)
+	return g.Locks.Others(lock.prefix)
 }
 
 // isCheckOf reports whether a blocker is the failed check of one of some hosts.
@@ -130,14 +131,14 @@ func isFailedCheck(o wave.Blocker) bool { return o.Refused && o.Grounds == progr
 
 // withOwnCheck returns the answer about some writes, given that a mirror with a lock may have gone past the failed check that stops another
 // mirror of this host. The host is trying these writes then. If it only named that check, the next host would not wait for its hold.
-func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.Answer {
+func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []gatedState) wave.Answer {
 	asked := writesOf(writes)
-	wentPast := func(m state) bool {
+	wentPast := func(m gatedState) bool {
 		isAsked := func(p progress.PathVersion) bool { return asked[p.Version.Write.String()] }
 		checks := m.status.GetRestartLock() != "" && m.gate.Tests&testsCheck != 0
 		return checks && m.runs() && len(m.gate.queued) == 0 && slices.ContainsFunc(m.gate.Tried.list(), isAsked)
 	}
-	isStopped := func(m state) bool { return m.status.GetRestartLock() != "" && isFailedCheck(m.gate.last.blocker) }
+	isStopped := func(m gatedState) bool { return m.status.GetRestartLock() != "" && isFailedCheck(m.gate.last.blocker) }
 	switch {
 	case a.Kind == wave.Refused && a.Grounds == progress.FailureCheck: // it stays a refusal for the hosts outside the lock
 		now := time.Now()
@@ -154,7 +155,7 @@ func withOwnCheck(a wave.Answer, writes []mirror.Planned, mirrors []state) wave.
 
 // isBeforeEndOfHold reports whether a mirror has a file of some writes in place, and its commands are at work on it or have passed it
 // less than a hold ago. It looks only at the files that the mirror was asked about.
-func (s *state) isBeforeEndOfHold(writes writeSet, now time.Time) bool {
+func (s *gatedState) isBeforeEndOfHold(writes writeSet, now time.Time) bool {
 	return slices.ContainsFunc(s.files, func(f fileState) bool {
 		switch {
 		case f.Missing, !writes[f.Version.Write.String()]: // a template also names the versions of a text that it has refused

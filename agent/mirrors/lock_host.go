@@ -27,7 +27,7 @@ func (s *Set) openLocks(file string) *hostlock.Locks {
 	return hostlock.Open(hostlock.Options{
 		File:    file,
 		Store:   lockStore{s.o.Store},
-		Network: lockNetwork{s.waves.waveNetwork},
+		Network: lockNetwork{s.o},
 		Mirrors: s.lockedMirrors,
 		Log:     s.o.Log,
 		AwaitCatchUp: func(ctx context.Context) bool {
@@ -65,7 +65,7 @@ func (s *Set) serveLock(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockA
 	if len(change) > 0 {
 		purpose.Writes, purpose.AnyWrite = writesBehind(s.o.Store, change)
 	}
-	return s.waves.locks.Serve(ctx, r, purpose)
+	return s.locks.Serve(ctx, r, purpose)
 }
 
 // writesBehind returns the writes that have led to a change, also those whose versions it skips. A removal without a delete in the store
@@ -113,14 +113,14 @@ func (s *Set) setLocksDenied(denied map[string]holdup.Reason) {
 
 // addLockNote adds a note to the status of a mirror if it keeps other hosts from its lock, or if another host blocks that lock.
 func (s *Set) addLockNote(m *apiv1.Mirror) {
-	if note := s.waves.locks.Note(m); note != "" {
+	if note := s.locks.Note(m); note != "" {
 		m.Notes = append(slices.Clip(m.GetNotes()), note)
 	}
 }
 
 // LeaveLocks takes this host out of all restart locks, until stay is called or the agent restarts.
 func (s *Set) LeaveLocks(ctx context.Context) (stay func(), err error) {
-	return s.waves.locks.Leave(ctx)
+	return s.locks.Leave(ctx)
 }
 
 // lockStore is the agent's store as a hostlock.Store.
@@ -141,19 +141,19 @@ func (s lockStore) VersionAt(path string) record.Version {
 	return stored[path].version
 }
 
-// lockNetwork is the network of the waves as a hostlock.Network.
-type lockNetwork struct{ network *waveNetwork }
+// lockNetwork is the network of the agent as a hostlock.Network.
+type lockNetwork struct{ o Options }
 
 // Ask puts the question of --wait to a host, and gives it as much time as the waves do.
 func (n lockNetwork) Ask(ctx context.Context, host record.PublicKey, of []progress.PathVersion) (progress.Progress, error) {
-	ctx, cancel := n.network.forQuestion(ctx, host)
+	ctx, cancel := withPatience(ctx, n.o.Relays, host)
 	defer cancel()
-	return n.network.Follow(ctx, host, of, progress.StageNone)
+	return n.o.Follow(ctx, host, of, progress.StageNone)
 }
 
 // Connected returns the hosts to which this one has a connection.
 func (n lockNetwork) Connected() (hosts []record.PublicKey) {
-	for _, p := range n.network.Peers() {
+	for _, p := range n.o.Peers() {
 		if p.Connected {
 			hosts = append(hosts, p.Peer)
 		}
@@ -163,8 +163,8 @@ func (n lockNetwork) Connected() (hosts []record.PublicKey) {
 
 // LastHeard returns when this host last heard from another one, or zero if that is not known.
 func (n lockNetwork) LastHeard(host record.PublicKey) time.Time {
-	if n.network.Hearing == nil {
+	if n.o.Hearing == nil {
 		return time.Time{}
 	}
-	return n.network.Hearing.LastHeard()[host]
+	return n.o.Hearing.LastHeard()[host]
 }

@@ -29,8 +29,8 @@ func (one *Mirror) runLock(ctx context.Context) {
 
 // lockPurpose returns what the commands of the mirror are for. One that does not run has none, so it keeps no repair from its host.
 func (one *Mirror) lockPurpose() *apiv1.LockPurpose {
-	state := one.Status().State
-	if !one.runs() || state == mirror.StateHalted || state == mirror.StateFailing {
+	word := one.Status().State
+	if !one.runs() || word == mirror.StateHalted || word == mirror.StateFailing {
 		return nil
 	}
 	change := one.Snapshot().Locked()

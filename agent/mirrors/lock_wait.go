@@ -48,23 +48,6 @@ func (l *lockGate) decision(r ruling, change, aside []mirror.Planned) mirror.Dec
 	}
 }
 
-// isDue reports whether the waves let a change through.
-func (t gateTurn) isDue(change []mirror.Planned) bool {
-	return len(change) > 0 && (t.Take || t.needsLock)
-}
-
-// withoutLock returns the turn of a change while the mirror lacks its lock. Nothing of it goes live.
-func (t gateTurn) withoutLock(change []mirror.Planned) gateTurn {
-	if t.isDue(change) {
-		t.Turn = mirror.Turn{Why: waitsForLock}
-	}
-	t.released = nil
-	return t
-}
-
-// waitsForLock is the reason of a turn. Mirror.lockWait has the details, which change without a new decision.
-var waitsForLock = holdup.Reason{Kind: holdup.WaitLock}
-
 // lockOf returns what takes the locks of a mirror, and the same as own if that is the lock of its settings. Both may be nil.
 // The function reports whether a change of some paths runs a command.
 func lockOf(mc *config.MirrorConfig, s Setup, runsCommand func(paths []string) bool) (lock restartlock.User, own *hostlock.User, err error) {

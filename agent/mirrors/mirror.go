@@ -12,7 +12,6 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/config"
-	"syncagent/agent/fleet"
 	"syncagent/agent/hostlock"
 	"syncagent/agent/source"
 	"syncagent/internal/alarmcode"
@@ -62,7 +61,6 @@ type Mirror struct {
 	lockOnly bool             // it has no waves besides those that its lock needs
 	onlyLock atomic.Bool      // the change that waits lacks nothing but a lock
 
-	madeOf  recipe                // in the agent
 	prefix  string                // that it mirrors; for a single file, the one above its value
 	target  string                // its directory, or its one file
 	single  bool                  // that file is a value
@@ -245,14 +243,6 @@ func (one *Mirror) waveSettings() waveSettings {
 
 // Template returns the text of a template; nil for other mirrors.
 func (one *Mirror) Template() *template.Source { return one.template }
-
-// takesRollouts reports whether the files of a mirror take the steps of rollouts. Those of a mirror that publishes are its own.
-func takesRollouts(mode string) bool {
-	return mode != string(mirror.ModePush) && mode != string(mirror.ModeBoth)
-}
-
-// statePaused is the state of a mirror that the configuration keeps from running.
-const statePaused = mirror.State(fleet.MirrorPaused)
 
 // Status returns the status of the mirror, also if it does not run.
 func (one *Mirror) Status() mirror.Status { return one.complete(one.Mirror.Status()) }

@@ -1,8 +1,11 @@
 package mirrors
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/sync/trigger"
 )
@@ -17,5 +20,30 @@ func TestOnChangeOfTheCommandLineRunsLast(t *testing.T) {
 	}
 	if all := m.triggers.Status(); len(all) != 2 || all[1].Command != "restart" {
 		t.Errorf("%+v", all)
+	}
+}
+
+func TestCommandsThatCanBeRolledBackCount(t *testing.T) {
+	one := &Mirror{triggers: trigger.New(trigger.Options{})}
+	succeeds := func(context.Context, trigger.Command, []byte, []string) trigger.Result { return trigger.Result{} }
+	for range 2 {
+		one.triggers.Try(t.Context(), trigger.Command{Args: []string{"reload"}, Timeout: time.Minute}, succeeds, []trigger.Change{{Path: "/a"}})
+	}
+	reported, err := stateOf((&fullState{status: &apiv1.Mirror{}, trialRuns: one.trialRuns()}).message(), time.Now())
+	if inAgent := NewLocal(one, Agent{}).TriggerRuns(); err != nil || inAgent != 2 || reported.trialRuns != 2 {
+		t.Errorf("%d runs in the agent, %d in a service, %v", inAgent, reported.trialRuns, err)
+	}
+}
+
+// A command that cannot say itself why it failed has the reason beside what it printed.
+func TestStatusOfACommandThatWasKilled(t *testing.T) {
+	t.Parallel()
+	r := trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "a", Path: "/p", Command: "echo begun; sleep 60", Timeout: 3 * time.Second}}})
+	r.Notify(1, []trigger.Change{{Path: "/p/x"}})
+	if r.RunPending(t.Context(), nil) == nil {
+		t.Fatal("it did not fail")
+	}
+	if got := triggerStatus(r)[0].GetLastOutput(); got != "begun\nrun command: timed out after 3s (if it needs longer, raise `timeout` or --command-timeout)" {
+		t.Errorf("output %q", got)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
-	"syncagent/internal/record"
 	"syncagent/internal/sys/statefile"
 	"syncagent/sync/mirror"
 )
@@ -94,7 +93,7 @@ func openWaits(file string, log *slog.Logger) *waits {
 }
 
 // overdue takes the states of all mirrors, with their waiting values, and returns the alarm for each that has waited too long.
-func (w *waits) overdue(mirrors []state, now time.Time) (alarms map[string]alarm.Alarm) {
+func (w *waits) overdue(mirrors []fullState, now time.Time) (alarms map[string]alarm.Alarm) {
 	alarms = map[string]alarm.Alarm{}
 	oldest, watched := map[waitKey]wait{}, map[waitKey]time.Time{}
 	for i := range mirrors {
@@ -102,7 +101,7 @@ func (w *waits) overdue(mirrors []state, now time.Time) (alarms map[string]alarm
 		for _, kind := range waitKinds {
 			key := waitKey{cmp.Or(m.key, m.status.GetDir()), kind}
 			before, known := w.oldest[key]
-			its, waits := m.oldestWait(kind, before, now)
+			its, waits := oldestWait(m, kind, before, now)
 			if !waits {
 				if known && m.word() != mirror.StateOK { // it starts, or makes an attempt, and may wait for the same again
 					oldest[key] = before
@@ -113,9 +112,9 @@ func (w *waits) overdue(mirrors []state, now time.Time) (alarms map[string]alarm
 			if since, seen := w.watched[key]; seen && its.Name == before.Name {
 				watched[key] = since
 			}
-			if now.Sub(watched[key]) >= overdueSettle && its.exceeds(m.explained(kind), now) {
+			if now.Sub(watched[key]) >= overdueSettle && its.exceeds(explained(m, kind), now) {
 				name := m.status.GetName()
-				alarms[name] = cmp.Or(alarms[name], m.describeWait(kind, its))
+				alarms[name] = cmp.Or(alarms[name], describeWait(m, kind, its))
 			}
 		}
 	}
@@ -137,7 +136,7 @@ func (w wait) began() time.Time {
 }
 
 // oldestWait returns the oldest wait of a kind, which is before if that lasts; false if the mirror has none.
-func (s *state) oldestWait(kind waitKind, before wait, now time.Time) (wait, bool) {
+func oldestWait(s *fullState, kind waitKind, before wait, now time.Time) (wait, bool) {
 	next := wait{Since: now}
 	switch kind {
 	case waitTurn:
@@ -174,24 +173,16 @@ func (s *state) oldestWait(kind waitKind, before wait, now time.Time) (wait, boo
 
 func nameOfWait(p mirror.Planned) string { return p.Path + " " + kv.VersionText(p.Had) }
 
-// writtenAt returns the time of a version, and now for a removal.
-func writtenAt(v record.Version, now time.Time) time.Time {
-	if v.IsZero() {
-		return now
-	}
-	return v.HLC.Time()
-}
-
 // explained returns how long a wait may take by the settings of the mirror.
-func (s *state) explained(kind waitKind) time.Duration {
-	if kind == waitCommands || s.gate == nil {
+func explained(s *fullState, kind waitKind) time.Duration {
+	if kind == waitCommands || !s.gated {
 		return s.commandsTake
 	}
-	return s.gate.duration() + time.Duration(s.gate.rounds)*s.commandsTake
+	return time.Duration(s.status.GetWavesMs())*time.Millisecond + time.Duration(s.rounds)*s.commandsTake
 }
 
 // describeWait returns the alarm. It names no path, since hosts that may read less get it, too.
-func (s *state) describeWait(kind waitKind, w wait) alarm.Alarm {
+func describeWait(s *fullState, kind waitKind, w wait) alarm.Alarm {
 	since := w.began().UTC().Format(time.RFC3339)
 	switch {
 	case s.status.GetLockWait() != "":
@@ -228,12 +219,12 @@ func (w *waits) save(now time.Time) {
 
 // updateOverdue raises and clears the alarm about waits that take too long. The keeper gets the same states.
 func (s *Set) updateOverdue() {
-	var states []state
+	var states []fullState
 	for _, one := range s.list() {
-		if one.outline().stalled {
-			states = append(states, one.state())
+		if one.Outline().stalled {
+			states = append(states, fullState{state: one.State()}) // without its changes, it seems to wait for nothing
 		} else {
-			states = append(states, one.stateWithChanges())
+			states = append(states, one.FullState())
 		}
 	}
 	now := s.o.Store.AgentTime()

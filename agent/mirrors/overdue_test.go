@@ -30,38 +30,38 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 	writtenAfter := func(d time.Duration) record.Version {
 		return record.Version{HLC: record.HLC(start.Add(d).UnixMilli()) << 16}
 	}
-	waitsFor := func(written, had time.Duration) state {
-		return state{waiting: []mirror.Planned{{Path: "/p/a", Version: writtenAfter(written), Had: writtenAfter(had)}}}
+	waitsFor := func(written, had time.Duration) fullState {
+		return fullState{waiting: []mirror.Planned{{Path: "/p/a", Version: writtenAfter(written), Had: writtenAfter(had)}}}
 	}
 	open := func(change uint64) []progress.Verdict {
 		return []progress.Verdict{{Change: change, Result: progress.ResultOpen}}
 	}
 	syncing, ok := mirror.StateSyncing, mirror.StateOK
 	for name, c := range map[string]struct {
-		at   func(passed time.Duration) (mirror.State, state)
+		at   func(passed time.Duration) (mirror.State, fullState)
 		want time.Duration
 		says string
 	}{
-		"its turn": {func(time.Duration) (mirror.State, state) { return syncing, waitsFor(0, -time.Hour) }, onTime, "its turn"},
-		"later writes": {func(d time.Duration) (mirror.State, state) {
+		"its turn": {func(time.Duration) (mirror.State, fullState) { return syncing, waitsFor(0, -time.Hour) }, onTime, "its turn"},
+		"later writes": {func(d time.Duration) (mirror.State, fullState) {
 			s := waitsFor(d, -time.Hour)
 			s.changed = start.Add(d) // backends pass it
 			return syncing, s
 		}, onTime, "2030-01-01T00:00:00Z"},
-		"a write of yesterday": {func(time.Duration) (mirror.State, state) {
+		"a write of yesterday": {func(time.Duration) (mirror.State, fullState) {
 			return syncing, waitsFor(-24*time.Hour, -48*time.Hour)
 		}, explained, "its turn"},
-		"changes that pass": {func(d time.Duration) (mirror.State, state) {
+		"changes that pass": {func(d time.Duration) (mirror.State, fullState) {
 			s := waitsFor(d, d.Truncate(time.Minute)-time.Minute)
 			s.changed, s.unsettled = start.Add(d.Truncate(time.Minute)), open(uint64(d/time.Minute))
 			return syncing, s
 		}, never, ""},
-		"commands":        {func(time.Duration) (mirror.State, state) { return ok, state{unsettled: open(7)} }, onTime, "its commands"},
-		"a start":         {func(time.Duration) (mirror.State, state) { return mirror.StateStarting, state{} }, onTime, "starting"},
-		"syncing in vain": {func(time.Duration) (mirror.State, state) { return syncing, state{} }, onTime, "syncing"},
-		"nothing":         {func(time.Duration) (mirror.State, state) { return ok, state{} }, never, ""},
-		"waits that end": {func(d time.Duration) (mirror.State, state) {
-			return []mirror.State{syncing, ok}[d/time.Minute%2], state{}
+		"commands":        {func(time.Duration) (mirror.State, fullState) { return ok, fullState{unsettled: open(7)} }, onTime, "its commands"},
+		"a start":         {func(time.Duration) (mirror.State, fullState) { return mirror.StateStarting, fullState{} }, onTime, "starting"},
+		"syncing in vain": {func(time.Duration) (mirror.State, fullState) { return syncing, fullState{} }, onTime, "syncing"},
+		"nothing":         {func(time.Duration) (mirror.State, fullState) { return ok, fullState{} }, never, ""},
+		"waits that end": {func(d time.Duration) (mirror.State, fullState) {
+			return []mirror.State{syncing, ok}[d/time.Minute%2], fullState{}
 		}, never, ""},
 	} {
 		for _, restartEvery := range []time.Duration{time.Hour, 4 * time.Minute} {
@@ -70,10 +70,10 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 			for passed := time.Duration(0); passed < 2*onTime && got == never; passed += overdueInterval {
 				word, s := c.at(passed)
 				if passed > 0 && passed%restartEvery == 0 {
-					w, word, s = openWaits(file, quiet()), mirror.StateStarting, state{}
+					w, word, s = openWaits(file, quiet()), mirror.StateStarting, fullState{}
 				}
 				s.status, s.commandsTake = &apiv1.Mirror{Name: "app", Dir: "/d", Mode: "pull", State: string(word)}, explained
-				message = w.overdue([]state{s}, start.Add(passed))["app"].Message
+				message = w.overdue([]fullState{s}, start.Add(passed))["app"].Message
 				w.save(start.Add(passed))
 				if message != "" {
 					got = passed
@@ -89,13 +89,13 @@ func TestWaitIsOverdueTenMinutesAfterItsTime(t *testing.T) {
 func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 	t.Parallel()
 	w, start := openWaits("", quiet()), time.Now()
-	waits := func(key string, change uint64) state {
+	waits := func(key string, change uint64) fullState {
 		status := &apiv1.Mirror{Name: "/d", Dir: "/d", State: string(mirror.StateOK)}
-		return state{key: key, status: status, unsettled: []progress.Verdict{{Change: change, Result: progress.ResultOpen}}}
+		return fullState{key: key, status: status, unsettled: []progress.Verdict{{Change: change, Result: progress.ResultOpen}}}
 	}
 	var messages map[string]alarm.Alarm
 	for passed := time.Duration(0); passed <= overdueAfter+time.Minute; passed += time.Minute {
-		messages = w.overdue([]state{waits("stuck", 1), waits("busy", uint64(passed))}, start.Add(passed))
+		messages = w.overdue([]fullState{waits("stuck", 1), waits("busy", uint64(passed))}, start.Add(passed))
 	}
 	if messages["/d"].Message == "" {
 		t.Error("no alarm")
@@ -154,7 +154,7 @@ func TestStateSaysHowLongAProbeTakes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := one.state()
+	own := fullState{state: stateOfMirror(one)}
 	sent, err := stateOf(own.message(), time.Now())
 	if err != nil || sent.status.GetProbeMs() != 90_000 || sent.commandsTake != time.Hour+2*time.Minute {
 		t.Errorf("the probe takes %d ms, and all commands %s, %v", sent.status.GetProbeMs(), sent.commandsTake, err)

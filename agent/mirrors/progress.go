@@ -9,7 +9,6 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/fleet"
-	"syncagent/agent/kv"
 	"syncagent/agent/rollout"
 	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
@@ -29,7 +28,7 @@ type question struct {
 
 // Progress implements fleet.Mirrors.
 func (s *Set) Progress(placed progress.PathVersion, shown record.Version, visible bool) fleet.MirrorProgress {
-	if !s.waves.locks.VouchesFor(placed.Path, shown) {
+	if !s.locks.VouchesFor(placed.Path, shown) {
 		return fleet.MirrorProgress{Stage: progress.StageStored, Fault: holdup.Fault("it has yet to write the value of its restart lock")}
 	}
 	if s.awaitsName(placed.Path) {
@@ -72,6 +71,7 @@ func (s *Set) progress(q question) (all fleet.MirrorProgress) {
 type namedFile struct {
 	fileState
 	outline
+	gate *waveGate // nil: none
 }
 
 // fileOf returns how far a mirror is, for a wait or a rollout. A service that is about to come is not there yet, and has no fault.
@@ -79,8 +79,8 @@ type namedFile struct {
 // Two kinds of service may turn out to have no such file: one that may still report, and one that is slow to answer about a path outside
 // its last report. They count only if isAwaited says so.
 func (s *Set) fileOf(one listed, q question, isAwaited func() bool) namedFile {
-	f := namedFile{one.file(q.PathVersion, q.visible), one.outline()}
-	if f.unanswered && !isAwaited() && !one.selection()(q.Path) {
+	f := namedFile{one.File(q.PathVersion, q.visible), one.Outline(), one.Gate()}
+	if f.unanswered && !isAwaited() && !one.Selection()(q.Path) {
 		f.fileState = fileState{}
 	}
 	behind := !f.mirrored || f.isGone() // the follower notices a new group only some seconds after the agent
@@ -113,129 +113,6 @@ func slowest(a, b fleet.MirrorProgress) fleet.MirrorProgress {
 	return a
 }
 
-// file returns how far the mirror is with a version of a path. If visible is false, that version is a delete.
-func (one *Mirror) file(path string, v record.Version, visible bool) (f fileState) {
-	if one.Snapshot().Undecided && one.runs() { // the mirror of that value is not there yet
-		if status := one.Status(); status.Prefix == path && status.Files == 0 {
-			return fileState{mirrored: true}
-		}
-	}
-	switch {
-	case one.template != nil && !one.runs(): // it has an alarm then; what it uses is not known
-		return f
-	case one.template != nil:
-		f.Progress, f.mirrored = one.textWith(path, v, visible)
-		if f.Missing {
-			f.inOldText = one.inText(path)
-		}
-	case one.isDirectoryAt(path):
-		return valueAtDirectory()
-	case !one.Takes(path):
-		return f
-	case one.paused:
-		return notFollowing(holdup.Reason{Kind: holdup.Paused})
-	case !one.runs():
-		return notFollowing(holdup.Fault("it does not run: " + cmp.Or(one.closed, one.stalled())))
-	default:
-		f.Progress, f.mirrored = one.Progress(path)
-	}
-	if one.amend != nil && one.template == nil { // the error of a template may name any value
-		f.amend(one.Status())
-	}
-	return f
-}
-
-// amend adds what Setup.Amend has said about the commands of the mirror.
-func (f *fileState) amend(s mirror.Status) {
-	if !f.Fault.IsZero() && !f.Kind.Holds() {
-		f.Fault = cmp.Or(holdup.Fault(s.LastError), f.Fault)
-		if s.Reason.Held { // the follower has not failed with the file that waits now
-			f.Fault = s.Reason
-		}
-	}
-	if s.Omitted != "" && f.Verdict.Result == progress.ResultPassed {
-		f.Verdict.Result, f.Verdict.Why = progress.ResultUnjudged, s.Omitted
-	}
-	for _, v := range []*progress.Verdict{&f.Verdict, &f.Next} {
-		if s.OnlyChecked && v.Result == progress.ResultRefused && v.Failure == progress.FailureCommand {
-			v.Failure = progress.FailureCheck
-		}
-	}
-}
-
-// notFollowing returns the state of any file of a mirror that does not run.
-func notFollowing(why holdup.Reason) fileState {
-	return fileState{mirrored: true, Missing: true, Fault: why, Kind: progress.FaultMirror}
-}
-
-// isDirectoryAt reports whether the mirror keeps a directory where the value of path would be its file.
-func (one *Mirror) isDirectoryAt(path string) bool {
-	include, _ := one.Patterns() // a single file has one too
-	return path == one.prefix && len(include) == 0 && one.mode != string(mirror.ModePush) && !one.Snapshot().Undecided
-}
-
-// valueAtDirectory returns the state of a value that is the prefix of a directory. It can have no file, so only its delete passes.
-func valueAtDirectory() fileState {
-	f := fileState{mirrored: true}
-	f.Fault, f.Verdict.Result = holdup.Fault(mirror.PrefixIsValue), progress.ResultPassed
-	return f
-}
-
-// textWith is file for a template.
-func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirror.Progress, mirrored bool) {
-	used, text, mirrored := one.template.Uses(path)
-	s, _ = one.Progress(one.template.Path())
-	// Unmanaged would say that a deleted value has left its file behind. The rendered file belongs to the template, not to one value.
-	s.Unmanaged = false
-	switch {
-	case s.MadeOf == nil: // the journal has no values unless the mirror can hold changes back
-		s.SameText = !one.template.Altered(path)
-	case s.MadeOf[path] == used: // the file has this value, whatever becomes of a later text
-		text, s = s.Version, one.Text().WithVerdictOn(path, s)
-	default:
-		s.SameText = true
-	}
-	if s.SameText { // the file works, but no command has seen the value
-		s.Verdict.Tests = 0
-	}
-	s.Missing = s.Missing || s.Version != text || text.IsZero()
-	behind := used.Compare(v) < 0
-	if !visible || v.IsZero() { // a delete, or without a version the removal by a rollout
-		behind = !used.IsZero() && (behind || v.IsZero())
-	}
-	const outOfDate = "its file is not up to date; syncagent status there says why"
-	switch {
-	case behind && one.template.AwaitsRepair(path, v): // no command sees it, whatever becomes of the texts that pass it
-		s.Fault, s.Kind, s.Next = holdup.Fault(outOfDate), progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
-	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
-		s.Fault = holdup.Reason{}
-	case !s.FaultOf.IsZero() && !one.Text().HasPlanned(path, used): // of the same text, before this value came
-		s.Fault = holdup.Reason{}
-	case !s.Fault.IsZero() && !s.Kind.Holds(): // it may name values that the asking host may not read
-		s.Fault = holdup.Fault(outOfDate)
-	}
-	if s.Missing && !behind {
-		s = one.Text().WithRefusalOf(path, used, outOfDate, s)
-	}
-	s = one.Text().WithAside(path, s)
-	s.Version, s.FaultOf = used, record.Version{}
-	return s, mirrored
-}
-
-// inText returns the version of a value that the file of a template was rendered from, as fileState.inOldText.
-func (one *Mirror) inText(path string) string {
-	file, _ := one.Progress(one.template.Path())
-	switch {
-	case file.Missing, file.Unmanaged:
-		return ""
-	case file.Version.IsZero():
-		return api.NoFile
-	case file.MadeOf == nil:
-		return ""
-	}
-	return cmp.Or(kv.VersionText(file.MadeOf[path]), api.NoFile)
-}
-
 // stageOf returns how far a mirror is with the version in a question.
 func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	at := func(stage progress.Stage, fault holdup.Reason) fleet.MirrorProgress {
@@ -255,10 +132,10 @@ func stageOf(f *namedFile, q question) fleet.MirrorProgress {
 	// A change that waits for the end of a rollout goes on without anybody's help. But the rollout itself would wait for its own end.
 	passing := f.Fault.Kind == holdup.WaitRollout && !q.rollouts
 	stuck := !there && q.concerns(f) && !passing
-	gate := f.gate.snapshot()
+	why, isHeld := f.gate.heldBack()
 	switch {
-	case stuck && f.Kind == progress.FaultStopped && gate != nil && gate.last.Held:
-		return at(progress.StageNone, f.named(gate.last.Why.HeldBack()))
+	case stuck && f.Kind == progress.FaultStopped && isHeld:
+		return at(progress.StageNone, f.named(why.HeldBack()))
 	case stuck && f.Kind != progress.FaultStopped: // else the gate has been asked again
 		return at(progress.StageNone, f.named(f.Fault))
 	case !there || !current || f.Trial:
@@ -387,4 +264,10 @@ func (s *Set) isOfOwnGroup(path string) bool {
 	}
 	self := rights.Alias(s.o.Store.Self())
 	return slices.ContainsFunc(rights.File().Groups, func(g acl.Group) bool { return g.Name == group && slices.Contains(g.Members, self) })
+}
+
+// firstVersion returns a version of the store as the files of this host know it.
+func (s *Set) firstVersion(p progress.PathVersion) progress.PathVersion {
+	p.Version = s.o.Store.FirstVersion(p.Path, p.Version, record.ID{})
+	return p
 }

@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/internal/progress"
 	"syncagent/internal/record"
 )
 
@@ -37,10 +36,4 @@ func (n *waveNetwork) fromOtherHost(values []*apiv1.WaitingValue) {
 			value.Version = n.Store.FirstVersion(value.GetPath(), v, content).String()
 		}
 	}
-}
-
-// firstVersion returns a version of the store as the files of this host know it.
-func (s *Set) firstVersion(p progress.PathVersion) progress.PathVersion {
-	p.Version = s.o.Store.FirstVersion(p.Path, p.Version, record.ID{})
-	return p
 }

@@ -11,8 +11,10 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/test/testkit"
+	"syncagent/sync/mirror"
 )
 
 // The hosts of these tests renew nothing by themselves, so each test decides who sees which version first.
@@ -458,14 +460,14 @@ func TestG14_ServiceThatGoesDownKeepsTheRestOfAWriteHeld(t *testing.T) {
 		time.Sleep(simSettle)
 		h.stopService()
 		w.settle(map[string]string{"site": "bad-again"})
-		time.Sleep(claimKept)
+		time.Sleep(claimsLast)
 		w.wantNoKeys("while the service is down")
 		h.stop()
 		h.serviceOff = true
 		h.start()
 		time.Sleep(simSettle / 2)
 		w.wantNoKeys("after a restart of the agent")
-		w.wantStatus(h, h.state(), heldByAbsent.String())
+		w.wantStatus(h, h.state(), stoppedByAbsent.String())
 		h.stop()
 		h.serviceOff = false
 		h.start()
@@ -487,12 +489,12 @@ func TestG14_ServiceThatEndsDuringTheNextWaitKeepsTheRestOfAWriteHeld(t *testing
 		w.spanningChangeOf("bad")
 		time.Sleep(simSettle)
 		typo := write(w.t, w.store, putOp("site", "bad-again"))
-		waits := func(m state) bool { return m.gate.queued["/app/site"] == typo }
-		w.until(func() bool { return slices.ContainsFunc(h.running().states(), waits) })
+		waits := func(p mirror.Planned) bool { return p.Version == typo }
+		w.until(func() bool { return slices.ContainsFunc(h.running().services.listed()[0].FullState().waiting, waits) })
 		h.stopService()
-		time.Sleep(claimKept + simSettle/2)
+		time.Sleep(claimsLast + simSettle/2)
 		w.wantNoKeys("while the service is down")
-		w.wantStatus(h, h.state(), heldByAbsent.String())
+		w.wantStatus(h, h.state(), stoppedByAbsent.String())
 	}, hostKind{check: true, service: true, second: true})
 }
 
@@ -537,3 +539,8 @@ func TestWaitForARepairDoesNotFailBecauseOfAnotherMirror(t *testing.T) {
 		w.wantCurrent(w.started()...)
 	}, hostKind{check: true, service: true, second: true})
 }
+
+// claimsLast is how long the claim of a silent gate keeps other mirrors waiting, and stoppedByAbsent is their reason after that.
+const claimsLast = time.Minute
+
+var stoppedByAbsent = holdup.Reason{Kind: holdup.WaitOtherMirrorDown}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -22,11 +21,9 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/fake"
-	"syncagent/agent/hostquestion"
 	"syncagent/agent/kv"
 	"syncagent/agent/source"
 	"syncagent/crdtstore"
-	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )
 
@@ -181,44 +178,5 @@ func TestServiceSignsOffOnlyIfItIsToldTo(t *testing.T) {
 				t.Errorf("with SignOff %t, its last report says the opposite", signOff)
 			}
 		})
-	}
-}
-
-// A service that old would drop its waves after a refusal.
-func TestG14_ReportWithoutARevisionIsToldToWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, err := newServices(nil, filepath.Join(t.TempDir(), "services.json"), quiet())
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer, err := s.report(t.Context(), report("/srv/files", "pull"))
-		if err != nil || answer.GetRevision() != reportRevision || turnOf(answer.GetTurn()).Take || turnOf(answer.GetTurnAside()).Take {
-			t.Errorf("the answer is {%v}: %v", answer, err)
-		}
-		if list := statusOf(s); len(list) > 0 {
-			t.Errorf("the report was taken: %v", list)
-		}
-	})
-}
-
-func TestG13_HostThatSaysNothingOfItsUsesHasNotAnswered(t *testing.T) {
-	onlyReports := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
-		return proto.Marshal(&apiv1.HostReport{Ready: true})
-	}
-	s := &Set{o: Options{Store: shownBy(loneStore(t)), Ask: hostquestion.Over(onlyReports)}}
-	if uses, err := s.AskUses(t.Context(), record.PublicKey{1}, []string{"/p/a"}); !errors.Is(err, errUnanswered) {
-		t.Errorf("its uses are {%v}: %v", uses, err)
-	}
-}
-
-func TestConfirmationFailsIfAServiceDoesNotListWhatItHolds(t *testing.T) {
-	wake := make(chan struct{}, 1)
-	slot := &commandSlot{wake: wake}
-	go func() {
-		<-wake
-		slot.finish(&apiv1.MirrorResult{Id: slot.next().GetId()})
-	}()
-	if holds, err := holdsOf(t.Context(), remote{&services{}, &service{slot: slot}}); kv.CodeOf(err) != api.CodePrecondition {
-		t.Errorf("it holds {%v}: %v", holds, err)
 	}
 }

@@ -1,10 +1,6 @@
 package mirrors
 
-import (
-	"slices"
-
-	apiv1 "syncagent/agent/api/v1"
-)
+import "slices"
 
 // TriggerRuns implements fleet.Mirrors. Prometheus takes any fall of a counter for a restart from zero, so the runs of a mirror
 // still count after it has ended.
@@ -20,7 +16,7 @@ func (s *Set) TriggerRuns() int64 {
 // countRuns adds the new runs in the state of a service to the total. The runs in its first report may be from before the agent's start,
 // and do not count. The caller holds mu.
 func (s *services) countRuns(one *service, first bool) {
-	runs := max(one.runs, sumRuns(one.triggers)+one.trialRuns)
+	runs := max(one.runs, sumRuns(one.last.triggers)+one.last.trialRuns)
 	if !first {
 		s.runs += runs - one.runs
 	}
@@ -28,27 +24,13 @@ func (s *services) countRuns(one *service, first bool) {
 }
 
 // without returns the mirrors of a group that another one does not have.
-func (g *group) without(other *group) []*Mirror {
-	return slices.DeleteFunc(slices.Clone(g.list), func(one *Mirror) bool { return slices.Contains(other.list, one) })
+func (g *group) without(other *group) []*local {
+	return slices.DeleteFunc(slices.Clone(g.list), func(one *local) bool { return slices.Contains(other.list, one) })
 }
 
-func runsOf(mirrors []*Mirror) (runs int64) {
+func runsOf(mirrors []*local) (runs int64) {
 	for _, one := range mirrors {
-		runs += sumRuns(triggerStatus(one.triggers)) + one.trialRuns()
-	}
-	return runs
-}
-
-func (one *Mirror) trialRuns() int64 {
-	if one.triggers == nil {
-		return 0
-	}
-	return one.triggers.TrialRuns()
-}
-
-func sumRuns(triggers []*apiv1.Trigger) (runs int64) {
-	for _, t := range triggers {
-		runs += t.GetRuns()
+		runs += one.TriggerRuns()
 	}
 	return runs
 }

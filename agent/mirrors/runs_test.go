@@ -1,12 +1,9 @@
 package mirrors
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	apiv1 "syncagent/agent/api/v1"
-	"syncagent/sync/trigger"
 )
 
 func TestRunsOfServicesNeverFall(t *testing.T) {
@@ -25,7 +22,7 @@ func TestRunsOfServicesNeverFall(t *testing.T) {
 		{"its next process", next, true, 0, 4},
 		{"that runs its command", next, false, 1, 5},
 	} {
-		step.one.triggers = []*apiv1.Trigger{{Runs: step.runs}}
+		step.one.last.triggers = []*apiv1.Trigger{{Runs: step.runs}}
 		s.countRuns(step.one, step.isNew)
 		if s.runs != step.want {
 			t.Errorf("%s: %d runs", step.name, s.runs)
@@ -33,16 +30,10 @@ func TestRunsOfServicesNeverFall(t *testing.T) {
 	}
 }
 
-func TestCommandsThatCanBeRolledBackCount(t *testing.T) {
-	one := &Mirror{triggers: trigger.New(trigger.Options{})}
-	succeeds := func(context.Context, trigger.Command, []byte, []string) trigger.Result { return trigger.Result{} }
-	for range 2 {
-		one.triggers.Try(t.Context(), trigger.Command{Args: []string{"reload"}, Timeout: time.Minute}, succeeds, []trigger.Change{{Path: "/a"}})
-	}
-	reported, err := stateOf((&state{status: &apiv1.Mirror{}, trialRuns: one.trialRuns()}).message(), time.Now())
+func TestCommandsOfAServiceThatCanBeRolledBackCount(t *testing.T) {
 	var s services
-	s.countRuns(&service{state: reported}, false)
-	if inAgent := runsOf([]*Mirror{one}); err != nil || inAgent != 2 || s.runs != 2 {
-		t.Errorf("%d runs in the agent, %d in a service, %v", inAgent, s.runs, err)
+	s.countRuns(&service{last: fullState{trialRuns: 2}}, false)
+	if s.runs != 2 {
+		t.Errorf("%d runs", s.runs)
 	}
 }

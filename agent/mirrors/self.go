@@ -87,27 +87,3 @@ func existsLiterally(file string) bool {
 	_, err := stall.Read(file, func() (fs.FileInfo, error) { return os.Lstat(file) })
 	return err == nil
 }
-
-// config returns a configuration for this host, and the prefix of each of its mirrors as it is written. Titles stay as they are. What
-// needs a name that the host lacks is left out: such a host has no values either, and an alarm says why.
-func (s Self) config(written *config.Config) (c *config.Config, patterns []string) {
-	c = new(*written)
-	c.Mirrors, c.Templates = nil, nil
-	for _, m := range written.Mirrors {
-		pattern := m.Prefix
-		m.Name = m.Title()
-		target := m.Target()
-		if s.Mirror(&m.Prefix, &target) == nil {
-			m.SetTarget(target)
-			c.Mirrors = append(c.Mirrors, m)
-			patterns = append(patterns, path.Clean(pattern))
-		}
-	}
-	for _, t := range written.Templates {
-		t.Name = t.Title()
-		if s.Template(&t) == nil {
-			c.Templates = append(c.Templates, t)
-		}
-	}
-	return c, patterns
-}

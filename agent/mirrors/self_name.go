@@ -2,11 +2,14 @@ package mirrors
 
 import (
 	"errors"
+	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"syncagent/agent/config"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 )
@@ -87,4 +90,44 @@ func (s *Set) awaitsName(path string) bool {
 	return former != "" && slices.ContainsFunc(s.outlines(), func(one outline) bool {
 		return one.service && slices.ContainsFunc(one.shown(), willCover)
 	})
+}
+
+// namesOfHost returns the names in the configuration and in the operating system, each also without its domain.
+func namesOfHost(c *config.Config) (names []string) {
+	hostname, _ := os.Hostname() // then no command has it either
+	for _, name := range []string{c.AgentName(), hostname} {
+		short, _, _ := strings.Cut(name, ".")
+		names = append(names, name, short)
+	}
+	return slices.Compact(names)
+}
+
+// hostNames returns all names of this host. Some may be empty.
+func (s *Set) hostNames() []string {
+	alias, _ := s.names()
+	return slices.Concat([]string{alias}, s.otherNames)
+}
+
+// withSelf returns a configuration for this host, and the prefix of each of its mirrors as it is written. Titles stay as they are. What
+// needs a name that the host lacks is left out: such a host has no values either, and an alarm says why.
+func withSelf(s Self, written *config.Config) (c *config.Config, patterns []string) {
+	c = new(*written)
+	c.Mirrors, c.Templates = nil, nil
+	for _, m := range written.Mirrors {
+		pattern := m.Prefix
+		m.Name = m.Title()
+		target := m.Target()
+		if s.Mirror(&m.Prefix, &target) == nil {
+			m.SetTarget(target)
+			c.Mirrors = append(c.Mirrors, m)
+			patterns = append(patterns, path.Clean(pattern))
+		}
+	}
+	for _, t := range written.Templates {
+		t.Name = t.Title()
+		if s.Template(&t) == nil {
+			c.Templates = append(c.Templates, t)
+		}
+	}
+	return c, patterns
 }

@@ -22,9 +22,6 @@ const (
 	reportKept  = 15 * time.Second // how long a process counts that does not report
 	removedKept = 2 * reportHeld   // the same after markRemoved
 	maxServices = 200
-
-	// stateGone is the state of a mirror whose service does not run.
-	stateGone = "gone"
 )
 
 // services are the mirrors and templates of this host that run in processes of their own, as `syncagent mirror`. They report to the
@@ -71,7 +68,8 @@ type serviceInfo struct {
 // service is one of them, as its last report described it.
 type service struct {
 	serviceInfo
-	state                // without its gate
+	last       fullState // as it has reported it; once it is gone, only a status that says so
+	gone       time.Time // since when it does not run; zero: it runs
 	gate       *waveGate // nil: its changes do not wait for other hosts
 	removed    bool      // its end is no fault; set by markRemoved until its next report
 	returns    bool      // it has ended with its host, or has not reported since the agent's start; see mayStillReport
@@ -149,7 +147,8 @@ func (s *services) ended(id string) {
 	if one.End.Time.IsZero() {
 		one.End = one.endAt(time.Now())
 	}
-	one.state = state{gone: time.Now(), status: &apiv1.Mirror{
+	one.gone = time.Now()
+	one.last = fullState{status: &apiv1.Mirror{
 		Dir: one.Dir, Prefix: one.Prefix, Mode: one.Mode, Rollouts: one.Rollouts, State: stateGone, Verdict: &apiv1.Verdict{}, RestartLock: one.Lock,
 		LastError: serviceStopped.String(), Reason: reasons.Message(serviceStopped),
 	}}
@@ -162,11 +161,11 @@ func (s *services) ended(id string) {
 
 // endAt judges by the last report. That may be a second old, so work in progress does not count against the service.
 func (one *service) endAt(now time.Time) stopPoint {
-	if one.status == nil { // it ran when the agent stopped
+	if one.last.status == nil { // it ran when the agent stopped
 		return stopPoint{Time: now}
 	}
-	followed := one.word() == mirror.StateOK || one.word() == mirror.StateSyncing
-	return stopPoint{Time: now, FilesBehind: !followed || one.status.GetWaits() != "", Refused: one.failsInPlace()}
+	followed := one.last.word() == mirror.StateOK || one.last.word() == mirror.StateSyncing
+	return stopPoint{Time: now, FilesBehind: !followed || one.last.status.GetWaits() != "", Refused: one.last.failsInPlace()}
 }
 
 // endSilent ends the processes that have not reported for too long, and saves all ends.

@@ -37,7 +37,7 @@ func TestServicesHaveDistinctNames(t *testing.T) {
 			t.Errorf("running %t: %q", runs, names)
 		}
 		for _, name := range []string{"certs", "/a"} {
-			if one, _ := s.find(name, runs); one == nil || one.status.GetDir() != "/a" {
+			if one, _ := s.find(name, runs); one == nil || one.last.status.GetDir() != "/a" {
 				t.Errorf("running %t: commands do not find %s", runs, name)
 			}
 		}

@@ -33,7 +33,7 @@ func TestStoppedServiceAnswersOnlyForItsValues(t *testing.T) {
 			t.Errorf("%+v: stopped are %v", c, got)
 		}
 
-		b, gone := newKeeperBench(t), setOf(s).states()[0]
+		b, gone := newKeeperBench(t), s.listed()[0].FullState()
 		earlier := gone // as an earlier release has recorded it
 		earlier.guarded = true
 		earlier.value = ""

@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/alarm"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/hostlock"
 	"syncagent/agent/hostquestion"
 	"syncagent/agent/staging"
 	"syncagent/internal/progress"
@@ -61,11 +62,12 @@ type Options struct {
 }
 
 // Set has all mirrors of a host: those of the present configuration, which it runs, and those that report from processes of their own.
-// It replaces those of the first kind that a reload changes, or that lacked something which the host has got. It implements fleet.Mirrors,
-// hostquestion.Mirrors and hostquestion.Waves.
+// It replaces those of the first kind that a reload changes, or that lacked something which the host has got. It implements fleet.Mirrors
+// and hostquestion.Mirrors.
 type Set struct {
 	o          Options
 	waves      *waves
+	locks      *hostlock.Locks
 	services   *services
 	silence    *silence
 	waits      *waits
@@ -99,8 +101,8 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	s := &Set{o: o, round: trigger.NewRound(), replaced: pause.NewSignal(), gotValue: pause.NewSignal(), stateDir: filepath.Join(c.DataDir, "mirrors"), config: c}
 	s.otherNames, s.blinding = namesOfHost(c), []byte(rand.Text())
 	s.ofSystem = c.File == config.SystemFile
-	s.waves = newWaves(o, filepath.Join(c.DataDir, "waves.json"))
-	s.waves.locks = s.openLocks(filepath.Join(c.DataDir, "locks.json"))
+	s.locks = s.openLocks(filepath.Join(c.DataDir, "locks.json"))
+	s.waves = s.openWaves(filepath.Join(c.DataDir, "waves.json"))
 	s.waits = openWaits(filepath.Join(c.DataDir, "waits.json"), o.Log)
 	s.keeper = openKeeper(o.Store, filepath.Join(c.DataDir, "kept.json"), o.Log)
 	s.pauses = openPauses(filepath.Join(c.DataDir, "pauses.json"), o.Log)
@@ -113,13 +115,32 @@ func NewSet(c *config.Config, o Options) (*Set, error) {
 	}
 	s.services.hostNames = s.hostNames
 	s.services.seen = func(key string, status *apiv1.Mirror) { s.pauses.see(key, status, o.Store.AgentTime()) }
-	s.services.taken, s.services.changed = s.titles, s.waves.locks.MirrorsChanged
+	s.services.taken, s.services.changed = s.titles, s.locks.MirrorsChanged
 	s.now, err = s.build(c)
 	if err == nil {
 		s.sharePrefixes()
 	}
 	return s, err
 }
+
+// openWaves returns the gates of the host, as a file has recorded them.
+func (s *Set) openWaves(file string) *waves {
+	o := s.o
+	mirrors := func() (all []gatedMirror) {
+		for _, one := range s.list() {
+			all = append(all, one)
+		}
+		return all
+	}
+	return newWaves(gateOptions{
+		Store: o.Store, Locks: s.locks, Log: o.Log, Mirrors: mirrors, AskFiles: func(of []progress.PathVersion) { s.ask(of, false) },
+		Network: o.Network, Peers: o.Peers, Ask: o.Ask, CaughtUp: o.CatchUp.done, Paused: o.Paused, Relays: o.Relays,
+		Connected: o.Connected, Near: o.Near, Key: o.Key,
+	}, file)
+}
+
+// Waves returns the part that answers the gates of other hosts.
+func (s *Set) Waves() hostquestion.Waves { return s.waves }
 
 // Replace makes the mirrors of another configuration. A mirror runs on if nothing that it is made of has changed: its settings, its
 // triggers, and what the host lacks. The others start as soon as those that they replace have stopped; a command that this interrupts
@@ -202,7 +223,7 @@ func (s *Set) titles() (titles []string) {
 
 // Run keeps the files until ctx ends or a mirror fails.
 func (s *Set) Run(ctx context.Context) error {
-	defer s.sayStops(ctx)
+	defer s.waves.sayStops(ctx)
 	defer s.silence.contacts.save()
 	defer func() { s.keeper.close(s.o.Store.AgentTime()) }()
 	s.waits.save(s.o.Store.AgentTime()) // also a short run counts as the first
@@ -215,12 +236,12 @@ func (s *Set) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	all.Go(func() error { s.waves.locks.Run(ctx); return nil })
+	all.Go(func() error { s.locks.Run(ctx); return nil })
 	for _, look := range []struct {
 		every time.Duration
 		do    func()
 	}{
-		{alarmInterval, s.updateAlarms}, {alarmInterval, s.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
+		{alarmInterval, s.updateAlarms}, {alarmInterval, s.waves.updateClaims}, {alarmInterval, s.silence.tick}, {alarmInterval, s.followName},
 		{overdueInterval, s.updateOverdue}, {retryInterval, s.Retry}, {retryInterval, s.lookForEnvFiles}, {dropInterval, s.dropReplaced},
 		{dropInterval, s.sharePrefixes}, {dropInterval, s.forgetPauses}, {dropInterval, func() { s.conflicts.expire(ctx) }},
 		{alarmInterval, func() { s.silence.hearFar(ctx) }}, {alarmInterval, func() { s.silence.count(ctx, s.listsExpiring) }},
@@ -238,11 +259,11 @@ func (s *Set) Run(ctx context.Context) error {
 // runGroups runs the present mirrors, and then the next ones.
 func (s *Set) runGroups(ctx context.Context) error {
 	all, ctx := errgroup.WithContext(ctx)
-	r := runner{all: all, prepare: s.prepare, disk: &s.disk, running: map[*Mirror]run{}}
+	r := runner{all: all, running: map[*local]run{}}
 	for more := true; more; more = s.replaced.Wait(ctx) {
 		g := s.last()
 		for _, one := range append(s.current().listed(), g.listed()...) { // before a mirror that is to be paused stops
-			now := one.state()
+			now := one.State()
 			s.pauses.see(now.key, now.status, s.o.Store.AgentTime())
 		}
 		r.stopOthers(g)
@@ -254,7 +275,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 		}
 		s.mu.Unlock()
 		s.forgetPauses()
-		s.waves.locks.MirrorsChanged.Notify()
+		s.locks.MirrorsChanged.Notify()
 		r.start(ctx, g)
 	}
 	return all.Wait()
@@ -269,4 +290,21 @@ func (s *Set) dropReplaced() {
 	if err := mirror.DropReplaced(s.stateDir); err != nil {
 		s.o.Log.Warn("files that mirrors have kept for a month cannot be removed", "error", err)
 	}
+}
+
+// followValue replaces the mirrors of the agent whose prefix has turned out to be a single value.
+func (s *Set) followValue() {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	last := s.last()
+	if !slices.ContainsFunc(last.list, (*local).IsValue) {
+		return
+	}
+	next, err := s.build(s.config)
+	if err != nil {
+		s.o.Log.Error("a mirror cannot become that of a single file", "error", err)
+		return
+	}
+	next.keepUnchanged(last)
+	s.schedule(s.config, next)
 }

@@ -1,8 +1,10 @@
 package mirrors
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -144,8 +146,16 @@ func TestOnlyAListOfExpiringValuesNeedsACensus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := set.current().list[0].template.Render(t.Context()); err != nil || set.listsExpiring() != want {
-			t.Errorf("%s: %t, %v", text, set.listsExpiring(), err)
+		close(set.o.CatchUp.done)
+		template := set.current().list[0]
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _ = template.Run(ctx, nil) })
+		eventually(t, "text", func() bool { return len(template.Outline().uses) > 0 })
+		stop()
+		running.Wait()
+		if set.listsExpiring() != want {
+			t.Errorf("%s: %t", text, !want)
 		}
 	}
 }

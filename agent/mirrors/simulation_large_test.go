@@ -88,7 +88,7 @@ func (h *simHost) answer(ctx context.Context, set *Set, asker *simHost, q *apiv1
 	}
 	h.mu.Unlock()
 	direct := func(_ context.Context, _ record.PublicKey, encoded []byte) ([]byte, error) {
-		return hostquestion.Handlers{Waves: set, Mirrors: set}.Answer(asker.key, encoded), nil
+		return hostquestion.Handlers{Waves: set.Waves(), Mirrors: set}.Answer(asker.key, encoded), nil
 	}
 	return hostquestion.Over(direct)(ctx, h.key, q)
 }

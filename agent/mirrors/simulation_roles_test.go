@@ -17,11 +17,10 @@ import (
 // vouches reports whether the second host could rely on the first one for a version.
 func (w *world) vouches(path string, v record.Version) bool {
 	asker := w.hosts[1]
-	a, err := w.hosts[0].running().answerChange(asker.key, &apiv1.ChangeQuestion{
+	a := w.hosts[0].running().Waves().AnswerChange(asker.key, &apiv1.ChangeQuestion{
 		Waves: []string{"1", "all"}, Tests: testsTemplate | testsCommand, Template: asker.running().states()[0].template,
 		Change: []*apiv1.WaitingValue{{Path: path, Version: v.String(), Command: true}},
 	})
-	w.must(err)
 	return a.GetKind() == apiv1.WaveAnswer_KIND_WELL && !a.GetPartial()
 }
 

@@ -3,8 +3,6 @@ package mirrors
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
-	"crypto/sha256"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -139,11 +137,6 @@ func (w *world) step(event func() string, v variant, disturb *rand.Rand, good bo
 		w.t.Fatalf("the store has %v\n%s", w.values, strings.ReplaceAll(fmt.Sprint(w.started()), "] h", "]\nh"))
 	}
 	return w.outcomes()
-}
-
-func simKey(name string) ed25519.PrivateKey {
-	seed := sha256.Sum256([]byte(name))
-	return ed25519.NewKeyFromSeed(seed[:])
 }
 
 // newWorld draws the hosts of a seed, and starts all but the last.
@@ -283,10 +276,6 @@ func (w *world) restart(dice *rand.Rand) string {
 }
 
 func (w *world) next(word string) string { w.count++; return fmt.Sprint(word, w.count) }
-
-func putOp(name, value string) crdtstore.Op {
-	return crdtstore.Op{Path: "/app/" + name, Value: []byte(name + "=" + value)}
-}
 
 // write makes one write; an empty value is a delete.
 func (w *world) write(values map[string]string) string {

@@ -2,24 +2,9 @@ package mirrors
 
 import (
 	"cmp"
-	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "syncagent/agent/api/v1"
 )
-
-// stopPoint is how far a service or a paused mirror had come when it stopped. Its alarm cannot say that: it comes later, and
-// anew with each start of the agent.
-type stopPoint struct {
-	Time        time.Time `json:"time"`
-	FilesBehind bool      `json:"files_behind,omitempty"`
-	Refused     bool      `json:"refused,omitempty"`
-}
-
-func (end stopPoint) message(prefix string) *apiv1.StoppedMirror {
-	return &apiv1.StoppedMirror{Prefix: prefix, Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused}
-}
 
 // maxStoppedUses is how many paths a report names for a stopped template. One that uses more counts for all values.
 const maxStoppedUses = 8

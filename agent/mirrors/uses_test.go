@@ -1,11 +1,14 @@
 package mirrors
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/hostquestion"
 	"syncagent/internal/record"
 	"syncagent/internal/test/testkit"
 )
@@ -40,4 +43,14 @@ func TestG7_OnlyAReaderLearnsHowAHostUsesFiles(t *testing.T) {
 			w.t.Errorf("a stranger learns %v", answer)
 		}
 	}, hostKind{service: true}, hostKind{both: true}, hostKind{template: true, check: true, service: true})
+}
+
+func TestG13_HostThatSaysNothingOfItsUsesHasNotAnswered(t *testing.T) {
+	onlyReports := func(context.Context, record.PublicKey, []byte) ([]byte, error) {
+		return proto.Marshal(&apiv1.HostReport{Ready: true})
+	}
+	s := &Set{o: Options{Store: shownBy(loneStore(t)), Ask: hostquestion.Over(onlyReports)}}
+	if uses, err := s.AskUses(t.Context(), record.PublicKey{1}, []string{"/p/a"}); !errors.Is(err, errUnanswered) {
+		t.Errorf("its uses are {%v}: %v", uses, err)
+	}
 }

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"syncagent/agent/hostlock"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
@@ -63,15 +63,14 @@ import (
 // waveGate keeps the changes of one mirror waiting until enough other hosts have run them. It lives in the agent, even if the mirror
 // runs in another process. It is safe for concurrent use.
 type waveGate struct {
-	// newGate sets these fields, and they never change. All gates of the host share the first four.
-	*waveNetwork                 // carries questions to other hosts
-	memory       *waveMemory     // has what the gate must still know after a restart
-	claims       *claims         // has the claims of all gates of the host
-	locks        *hostlock.Locks // are the restart locks of the host
-	waveSettings                 // are the mirror's settings, such as its steps
-	dir          string          // names the gate in memory and claims: the mirror's directory, with asideSuffix for a second gate
-	aside        *waveGate       // is the mirror's second gate; nil in that gate itself
-	wake         pause.Signal    // makes a directCarrier begin the next round; both gates of a mirror share it
+	// newGate sets these fields, and they never change. All gates of the host share the first three.
+	*waveNetwork              // carries questions to other hosts
+	memory       *waveMemory  // has what the gate must still know after a restart
+	claims       *claims      // has the claims of all gates of the host
+	waveSettings              // are the mirror's settings, such as its steps
+	dir          string       // names the gate in memory and claims: the mirror's directory, with asideSuffix for a second gate
+	aside        *waveGate    // is the mirror's second gate; nil in that gate itself
+	wake         pause.Signal // makes a directCarrier begin the next round; both gates of a mirror share it
 
 	// Only the running look uses these fields, so they need no mutex.
 	lookState             // lasts as long as the gate
@@ -210,4 +209,17 @@ func (g *waveGate) snapshot() *gateState {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return &gateState{waveSettings: g.waveSettings, dir: g.dir, queued: g.current.queued, last: g.current.last, news: g.news, aside: aside}
+}
+
+// name returns the name that the gate was made with.
+func (g *waveGate) name() string { return g.dir }
+
+// heldBack reports whether the change at the gate is stopped, and why. A nil gate stops nothing.
+func (g *waveGate) heldBack() (why holdup.Reason, held bool) {
+	if g == nil {
+		return why, false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.current.last.Why, g.current.last.Held
 }

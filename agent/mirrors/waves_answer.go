@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -15,42 +14,11 @@ import (
 	"syncagent/sync/wave"
 )
 
-// Bits of waveSettings.Tests.
-const (
-	testsMirror   = uint32(progress.TestMirror)
-	testsTemplate = uint32(progress.TestTemplate)
-	testsCheck    = uint32(progress.TestCheck)
-	testsCommand  = uint32(progress.TestCommand)
-	testsProbe    = uint32(progress.TestProbe)
-)
-
-// commandsOf returns the commands that a mirror tests a change with.
-func commandsOf(o *mirror.Options) (tests uint32) {
-	if len(o.Check) > 0 {
-		tests |= testsCheck
-	}
-	if len(o.Trial) > 0 || !o.Triggers.Empty() {
-		tests |= testsCommand
-	}
-	if len(o.Probe) > 0 {
-		tests |= testsProbe
-	}
-	return tests
-}
-
-// kindOf returns the bit of Tests for a mode.
-func kindOf(mode string) uint32 {
-	if mode == api.ModeTemplate {
-		return testsTemplate
-	}
-	return testsMirror
-}
-
 // readableForAsker returns the test for the paths that an answer to a member may be about: both hosts may read them.
-func (s *Set) readableForAsker(asker record.PublicKey) (mayRead func(path string) bool) {
-	rights := s.o.Store.Policy()
+func (h *waves) readableForAsker(asker record.PublicKey) (mayRead func(path string) bool) {
+	rights := h.Store.Policy()
 	return func(path string) bool {
-		return rights.MayReadPath(asker, path) && rights.MayReadPath(s.o.Store.Self(), path)
+		return rights.MayReadPath(asker, path) && rights.MayReadPath(h.Store.Self(), path)
 	}
 }
 
@@ -69,21 +37,21 @@ func (n *waveNetwork) changeFrom(values []*apiv1.WaitingValue, mayRead func(path
 
 // AnswerChange implements hostquestion.Waves. It says nothing about paths that the member may not read. It waits for services for a quarter
 // of a second at most.
-func (s *Set) AnswerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) *apiv1.WaveAnswer {
-	answer, err := s.answerChange(asker, q)
+func (h *waves) AnswerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) *apiv1.WaveAnswer {
+	answer, err := h.answerChange(asker, q)
 	if err != nil { // the question is invalid, or the agent stops: it has tried nothing, and may yet
 		return messageOf(wave.Answer{Kind: wave.Waits})
 	}
 	return answer
 }
 
-func (s *Set) answerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) (*apiv1.WaveAnswer, error) {
+func (h *waves) answerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) (*apiv1.WaveAnswer, error) {
 	var digest [sha256.Size]byte // of the question as it was sent
 	if q.GetFollower() != nil {
 		digest = digestOfQuestion(q, q.GetFollower().GetHoldMs())
 	}
-	mayRead := s.readableForAsker(asker)
-	change, err := s.waves.changeFrom(q.GetChange(), mayRead)
+	mayRead := h.readableForAsker(asker)
+	change, err := h.changeFrom(q.GetChange(), mayRead)
 	if err != nil {
 		return nil, err
 	}
@@ -92,45 +60,45 @@ func (s *Set) answerChange(asker record.PublicKey, q *apiv1.ChangeQuestion) (*ap
 	for _, p := range q.GetChange() {
 		asked.commands[p.GetPath()] = p.GetCommand()
 	}
-	mirrors := s.alike(q.GetWaves(), pathVersions(change))
-	a, err := s.replyTo(s.waves.place(asker), asked, change, mirrors, q.GetWaves())
+	mirrors := h.alike(q.GetWaves(), pathVersions(change))
+	a, err := h.replyTo(h.place(asker), asked, change, mirrors, q.GetWaves())
 	if err != nil {
 		return nil, err
 	}
 	a.Partial = a.Partial || len(change) < len(q.GetChange())
 	m := messageOf(a.Answer)
 	m.Passed = a.passed
-	m.NoMirror = !slices.ContainsFunc(s.states(), func(one state) bool { return one.hasWaves(q.GetWaves()) })
+	m.NoMirror = !slices.ContainsFunc(h.states(), func(one gatedState) bool { return one.hasWaves(q.GetWaves()) })
 	if follower := q.GetFollower(); follower != nil {
-		onlyForAsker := slices.ContainsFunc(mirrors, waitsFor(s.waves.place(asker))) || a.Definition.Differs(asked.definition)
+		onlyForAsker := slices.ContainsFunc(mirrors, waitsFor(h.place(asker))) || a.Definition.Differs(asked.definition)
 		if !onlyForAsker {
-			m.Signature = s.waves.sign(m, digest, follower)
+			m.Signature = h.sign(m, digest, follower)
 		}
-		m.News = s.waves.handOn(newsFor(follower, mirrors, mayRead), asker, follower)
+		m.News = h.handOn(newsFor(follower, mirrors, mayRead), asker, follower)
 	}
 	return m, nil
 }
 
 // replyTo answers an inquiry from the mirrors with its steps. Writes has a version of each write that the host asks about: this host also
 // answers for its other parts of these.
-func (s *Set) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirrors []state, steps []string) (reply, error) {
+func (h *waves) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirrors []gatedState, steps []string) (reply, error) {
 	if len(mirrors) > 0 {
-		s.waves.askers.note(asker)
+		h.askers.note(asker)
 	}
-	if slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.FailsAt != "" }) {
-		skips, err := skippedBy(s.o.Store, q.change)
+	if slices.ContainsFunc(mirrors, func(m gatedState) bool { return m.gate.FailsAt != "" }) {
+		skips, err := skippedBy(h.Store, q.change)
 		if err != nil {
 			return reply{}, err
 		}
 		q.skipped = writesOf(skips)
 	}
-	a, _, err := s.weigh(q, mirrors)
+	a, _, err := h.weigh(q, mirrors)
 	definition := a.Definition
 	if err == nil {
-		a.Answer, err = s.weighOtherParts(a.Answer, writes, mirrors, steps, asker)
+		a.Answer, err = h.weighOtherParts(a.Answer, writes, mirrors, steps, asker)
 	}
 	if err == nil {
-		a.Answer, err = s.withRepairs(a, writes, mirrors, asker)
+		a.Answer, err = h.withRepairs(a, writes, mirrors, asker)
 	}
 	a.Answer = withOwnCheck(a.Answer, writes, mirrors)
 	if a.Kind == wave.Tries && anyWaitsForLock(mirrors) { // a host that tries for too long counts as lost
@@ -141,7 +109,7 @@ func (s *Set) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirrors
 }
 
 // weigh answers an inquiry from the states of mirrors and the store. Refuser is that of inquiry.summarize.
-func (s *Set) weigh(q inquiry, mirrors []state) (a reply, refuser *state, err error) {
+func (h *waves) weigh(q inquiry, mirrors []gatedState) (a reply, refuser *gatedState, err error) {
 	var paths []string
 	for _, p := range q.change {
 		paths = append(paths, p.Path)
@@ -149,12 +117,12 @@ func (s *Set) weigh(q inquiry, mirrors []state) (a reply, refuser *state, err er
 	for _, m := range mirrors {
 		paths = append(paths, m.gate.last.blocker.Path, m.gate.aside.last.blocker.Path, m.gate.FailsAt)
 	}
-	q.stored, err = storedAt(s.o.Store, paths)
+	q.stored, err = storedAt(h.Store, paths)
 	if err != nil {
 		return a, nil, err
 	}
-	if slices.ContainsFunc(mirrors, func(m state) bool { return m.last.Result == progress.ResultRefused && m.last.Change == 0 }) {
-		q.expiring = expiringOf(s.o.Store, q.change)
+	if slices.ContainsFunc(mirrors, func(m gatedState) bool { return m.last.Result == progress.ResultRefused && m.last.Change == 0 }) {
+		q.expiring = expiringOf(h.Store, q.change)
 	}
 	q.now = time.Now()
 	a, refuser = q.summarize(mirrors)
@@ -162,20 +130,20 @@ func (s *Set) weigh(q inquiry, mirrors []state) (a reply, refuser *state, err er
 }
 
 // waitsFor returns a test for the mirrors whose change waits for a host to go first, and is not stopped.
-func waitsFor(host wave.ID) func(state) bool {
-	return func(m state) bool { return m.gate.last.blocker.Host == host && !m.gate.last.Held }
+func waitsFor(host wave.ID) func(gatedState) bool {
+	return func(m gatedState) bool { return m.gate.last.blocker.Host == host && !m.gate.last.Held }
 }
 
 // weighOtherParts adds to the answer about a change what has become of its writes in the mirrors that have none of its paths.
-func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors []state, steps []string, asker wave.ID) (wave.Answer, error) {
-	others := slices.DeleteFunc(slices.Clone(mirrors), func(m state) bool {
+func (h *waves) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors []gatedState, steps []string, asker wave.ID) (wave.Answer, error) {
+	others := slices.DeleteFunc(slices.Clone(mirrors), func(m gatedState) bool {
 		return slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored })
 	})
 	if own.Kind == wave.Healthy { // a mirror that waits for the asker must not hold the asker up, or each would wait for the other
 		others = slices.DeleteFunc(others, waitsFor(asker))
 	}
-	if slices.ContainsFunc(others, func(m state) bool { return m.gate.FailsAt != "" }) { // the change may have replaced its part of that write
-		skips, err := skippedBy(s.o.Store, change)
+	if slices.ContainsFunc(others, func(m gatedState) bool { return m.gate.FailsAt != "" }) { // the change may have replaced its part of that write
+		skips, err := skippedBy(h.Store, change)
 		if err != nil {
 			return own, err
 		}
@@ -185,21 +153,21 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 	if len(parts) == 0 {
 		return own, nil
 	}
-	parts, err := s.withSuccessors(parts, others)
+	parts, err := h.withSuccessors(parts, others)
 	if err == nil && !hasRefusedAPart(others, change) {
-		parts, err = s.withoutRolledOut(parts, others)
+		parts, err = h.withoutRolledOut(parts, others)
 	}
 	if err != nil || len(parts) == 0 {
 		return own, err
 	}
 	// A mirror with a path of the change has already answered, and may have these parts too. Asked about them alone, it would repeat
 	// a refusal although the change has the repair.
-	hasAnswered := func(m state) bool {
-		return !slices.ContainsFunc(others, func(other state) bool { return other.gate.dir == m.gate.dir })
+	hasAnswered := func(m gatedState) bool {
+		return !slices.ContainsFunc(others, func(other gatedState) bool { return other.gate.dir == m.gate.dir })
 	}
-	other, refuser, err := s.weigh(inquiry{change: parts, aside: true}, slices.DeleteFunc(s.alike(steps, pathVersions(parts)), hasAnswered))
+	other, refuser, err := h.weigh(inquiry{change: parts, aside: true}, slices.DeleteFunc(h.alike(steps, pathVersions(parts)), hasAnswered))
 	if refuser != nil {
-		s.waves.memory.noteRefusedParts(refuser, change)
+		h.memory.noteRefusedParts(refuser, change)
 	}
 	other.Path, other.Obstacle.Path = ownPaths[other.Path], ownPaths[other.Obstacle.Path] // the asking host may not read the other ones
 	return withOtherParts(own, other.Answer, mirrors), err
@@ -207,8 +175,8 @@ func (s *Set) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors 
 
 // withSuccessors replaces the parts of a write by the versions that the store shows now. The gates know only what they have let through,
 // and a rollout or a confirmation replaces that without a turn. A mirror that does not run still answers for the version that it had.
-func (s *Set) withSuccessors(parts []mirror.Planned, mirrors []state) ([]mirror.Planned, error) {
-	stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(versionsOf(parts))))
+func (h *waves) withSuccessors(parts []mirror.Planned, mirrors []gatedState) ([]mirror.Planned, error) {
+	stored, err := storedAt(h.Store, slices.Collect(maps.Keys(versionsOf(parts))))
 	if err != nil {
 		return nil, err
 	}
@@ -230,12 +198,12 @@ func (s *Set) withSuccessors(parts []mirror.Planned, mirrors []state) ([]mirror.
 
 // withoutRolledOut leaves out the parts of a write that a running rollout has replaced in the files of this host. They get no verdict
 // until the rollout ends. And the rollout may wait for the rest of the write, because a template renders all its values together.
-func (s *Set) withoutRolledOut(parts []mirror.Planned, mirrors []state) ([]mirror.Planned, error) {
-	stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(versionsOf(parts))))
+func (h *waves) withoutRolledOut(parts []mirror.Planned, mirrors []gatedState) ([]mirror.Planned, error) {
+	stored, err := storedAt(h.Store, slices.Collect(maps.Keys(versionsOf(parts))))
 	if err != nil {
 		return nil, err
 	}
-	rolled, err := rolledOutAt(s.o.Store, stored)
+	rolled, err := rolledOutAt(h.Store, stored)
 	for _, m := range mirrors {
 		if !m.runs() || !m.status.GetRollouts() { // its files still have the part
 			for path := range m.gate.versions() {

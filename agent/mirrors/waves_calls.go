@@ -85,20 +85,20 @@ func (n *waveNetwork) call(hosts []record.PublicKey, topic []byte) {
 
 // NoteNews implements hostquestion.Waves: the gates that wait with the change look again. That of a service does so at its next report,
 // within a second.
-func (s *Set) NoteNews(n *apiv1.NewsNotice) {
+func (h *waves) NoteNews(n *apiv1.NewsNotice) {
 	topic := n.GetTopic()
-	s.wakeGates(func(g *waveGate) bool { return len(topic) > 0 && bytes.Equal(g.news.topic, topic) })
+	h.wakeGates(func(g *waveGate) bool { return len(topic) > 0 && bytes.Equal(g.news.topic, topic) })
 }
 
 // wakeHeld has the gates look again that a host has stopped. That host has said that it works, so its refusal may have ended.
-func (s *Set) wakeHeld(by wave.ID) {
-	s.wakeGates(func(g *waveGate) bool { return g.current.last.Held && g.current.last.stoppedBy.Host == by })
+func (h *waves) wakeHeld(by wave.ID) {
+	h.wakeGates(func(g *waveGate) bool { return g.current.last.Held && g.current.last.stoppedBy.Host == by })
 }
 
 // wakeGates has the gates look again that wait with a change and are concerned. It holds the mu of a gate while it asks.
-func (s *Set) wakeGates(concerned func(*waveGate) bool) {
-	for _, one := range s.outlines() {
-		if g := one.gate; g != nil {
+func (h *waves) wakeGates(concerned func(*waveGate) bool) {
+	for _, one := range h.Mirrors() {
+		if g := one.Gate(); g != nil {
 			g.wakeIf(concerned)
 			g.aside.wakeIf(concerned)
 		}

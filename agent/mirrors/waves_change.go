@@ -1,13 +1,10 @@
 package mirrors
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
@@ -40,10 +37,4 @@ func pathVersions(change []mirror.Planned) []progress.PathVersion {
 		of[i] = progress.PathVersion{Path: p.Path, Version: p.Version}
 	}
 	return of
-}
-
-func sortNewestFirst(change []mirror.Planned) {
-	slices.SortFunc(change, func(a, b mirror.Planned) int {
-		return cmp.Or(b.Version.Compare(a.Version), strings.Compare(a.Path, b.Path))
-	})
 }

@@ -113,7 +113,7 @@ type evidence struct {
 	ran        map[string]bool // paths that a mirror has passed, with any tests: if they prove nothing, the asking host is next
 	open       map[string]bool // paths that a mirror has yet to finish with, or to run for its hold
 	refusal    wave.Answer
-	refuser    *state
+	refuser    *gatedState
 	earlier    wave.Answer   // see addEarlierRefusal
 	harm       string        // the fault of a mirror whose service may be down because of an earlier part of the change
 	wasDown    bool          // the service of a mirror was down before any part of it
@@ -126,7 +126,7 @@ type evidence struct {
 }
 
 // summarize returns the answer of this host, and the mirror that refused the change, if one did.
-func (q inquiry) summarize(mirrors []state) (reply, *state) {
+func (q inquiry) summarize(mirrors []gatedState) (reply, *gatedState) {
 	e := evidence{inquiry: q, seen: map[outcome]bool{}, proves: map[string]bool{}, ran: map[string]bool{}, open: map[string]bool{}}
 	e.answersFor = q.definitionAmong(mirrors)
 	for i := range mirrors {
@@ -163,7 +163,7 @@ func (q inquiry) summarize(mirrors []state) (reply, *state) {
 
 // definitionAmong returns the definition that this host answers with: that of the asking mirror if one with a file of the change has it,
 // or else that of the first such mirror of the same kind. The asking host decides whether a pass with another definition counts.
-func (q inquiry) definitionAmong(mirrors []state) (first progress.Definition) {
+func (q inquiry) definitionAmong(mirrors []gatedState) (first progress.Definition) {
 	for _, m := range mirrors {
 		sameKind := m.gate.Tests&q.tests&(testsMirror|testsTemplate) != 0
 		if !sameKind || !slices.ContainsFunc(m.files, func(f fileState) bool { return f.mirrored }) {
@@ -188,7 +188,7 @@ func (e *evidence) passed() (paths []string) {
 }
 
 // add adds one mirror.
-func (e *evidence) add(m *state) {
+func (e *evidence) add(m *gatedState) {
 	g, found := m.gate, e.findings(m)
 	busy := e.isBusy(m, found)
 	oldest := e.oldestRefusal(m, found)
@@ -227,7 +227,7 @@ func (e *evidence) add(m *state) {
 // isBusy reports whether the commands of a mirror are at work on a part of the change, or on a version that the change has replaced and the
 // asking host has never had. Such a mirror is trying the change, although it has not come to the later writes. If it said that it waits,
 // the others would skip it, and load what it is about to refuse.
-func (q inquiry) isBusy(m *state, found []finding) bool {
+func (q inquiry) isBusy(m *gatedState, found []finding) bool {
 	var tookPart, open, lags, tries, lacks bool
 	for i, p := range q.change {
 		f := &m.files[i]
@@ -247,7 +247,7 @@ func (q inquiry) isBusy(m *state, found []finding) bool {
 // triesFor returns wave.Answer.For of a mirror that is trying a change. Other hosts give up a host that tries for too long, so it
 // stays below that limit while the commands are within their timeouts. Each may run twice: the check again on the live files, and the
 // others for a rollback. After that it is zero, and the asking host measures the time.
-func (s *state) triesFor(now time.Time) time.Duration {
+func (s *gatedState) triesFor(now time.Time) time.Duration {
 	since := min(now.Sub(s.gate.Took), now.Sub(s.gate.aside.Took))
 	if !s.runs() || since < 0 || since >= 2*s.commandsTake {
 		return 0
@@ -256,7 +256,7 @@ func (s *state) triesFor(now time.Time) time.Duration {
 }
 
 // findings returns one for each path of the change.
-func (q inquiry) findings(m *state) []finding {
+func (q inquiry) findings(m *gatedState) []finding {
 	first, found := m.gate, make([]finding, len(q.change))
 	newest := map[*gateState]record.Version{first: first.Tried.newest().Version, first.aside: first.aside.Tried.newest().Version}
 	outdone := false // a part of the change came after the mirror had stopped
@@ -286,7 +286,7 @@ func (q inquiry) findings(m *state) []finding {
 }
 
 // refusedAside returns the outcome of a version that a mirror has refused behind a stopped change, for a mirror that has set nothing aside.
-func refusedAside(m *state) outcome {
+func refusedAside(m *gatedState) outcome {
 	switch {
 	case m.gate.last.Held:
 		return refused
@@ -338,7 +338,7 @@ func findingOf(f *fileState, v record.Version, deleted, letThrough bool) finding
 
 // oldestRefusal returns the index of the oldest version that is refused; -1 if there is none. While the mirror has yet to finish with a
 // later write, which may be the repair, it changes the refusals to trying. A value with a TTL is none, unless its path was in the try.
-func (q inquiry) oldestRefusal(m *state, found []finding) int {
+func (q inquiry) oldestRefusal(m *gatedState, found []finding) int {
 	oldest := -1
 	var unfinished record.HLC
 	for i, p := range q.change {
@@ -357,7 +357,7 @@ func (q inquiry) oldestRefusal(m *state, found []finding) int {
 }
 
 // addRefusal adds the refusal of a version, and reports whether it counts. It does not if the mirror fails without the change, too.
-func (e *evidence) addRefusal(m *state, g *gateState, p mirror.Planned, v progress.Verdict) (counts bool) {
+func (e *evidence) addRefusal(m *gatedState, g *gateState, p mirror.Planned, v progress.Verdict) (counts bool) {
 	switch {
 	case v.Failure.WasDown() && !g.Harmful.stands(versionsOf(e.change)):
 		e.wasDown = true
@@ -396,7 +396,7 @@ func outranks(a, b wave.Answer) bool {
 
 // addEarlierRefusal notes that a mirror waits with later writes, and that its commands have refused a part of the change. If these writes
 // came while the commands ran, no other host has heard of that, and the first one would load that part. A check lets it load nothing.
-func (e *evidence) addEarlierRefusal(m *state, found []finding) {
+func (e *evidence) addEarlierRefusal(m *gatedState, found []finding) {
 	waits := slices.ContainsFunc(found, func(f finding) bool { return f.outcome == queued })
 	if !waits || m.last.Result != progress.ResultRefused || m.last.Failure == progress.FailureCheck {
 		return
@@ -411,7 +411,7 @@ func (e *evidence) addEarlierRefusal(m *state, found []finding) {
 }
 
 // counts reports whether a finding is about the tests of the asking mirror. Only then does its success count.
-func (e *evidence) counts(path string, f finding, m *state) bool {
+func (e *evidence) counts(path string, f finding, m *gatedState) bool {
 	asking := roleOf(e.tests, e.template)
 	same := m.definition.Same(e.definition)
 	if same { // the templates may differ in the names of their hosts

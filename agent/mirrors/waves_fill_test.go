@@ -71,9 +71,9 @@ func TestG14_MirrorOfAPartDoesNotVouchForAStoppedChange(t *testing.T) {
 		"the whole has passed it": {prefix: "/app", askerKnows: true, witnessKnows: true, known: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := worldOf(t, 1, nil)
-			w.badSite()
-			o := Options{Store: staging.Store{Store: w.store}, Log: quiet()}
+			store := loneStore(t)
+			write(t, store, putOp("site", "bad"))
+			o := gateOptions{Store: staging.Store{Store: store}, Log: quiet()}
 			stored, err := storedAt(o.Store, []string{site})
 			if err != nil || stored[site].version.IsZero() {
 				t.Fatal(stored, err)
@@ -85,13 +85,13 @@ func TestG14_MirrorOfAPartDoesNotVouchForAStoppedChange(t *testing.T) {
 				witness.good.behind = change
 			}
 			o.Peers = func() []p2p.PeerStatus {
-				return []p2p.PeerStatus{{Peer: record.KeyOf(simKey("operator")), Member: true}}
+				return []p2p.PeerStatus{{Peer: record.KeyOf(simKey("alone")), Member: true}}
 			}
 			settings := waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror}
 			o.Ask = func(context.Context, record.PublicKey, *apiv1.HostQuestion) (*apiv1.HostAnswer, error) {
 				q := &apiv1.FillQuestion{Waves: settings.Steps, Tests: settings.Tests, Prefixes: []string{"/app"}}
 				mayRead := func(string) bool { return true }
-				answer, err := witness.memory.withStop(o.Store, answerFill(witness.states(), q, mayRead), q, mayRead)
+				answer, err := witness.memory.withStop(o.Store, answerFill(witness.forFill(), q, mayRead), q, mayRead)
 				return &apiv1.HostAnswer{Answer: &apiv1.HostAnswer_Fill{Fill: answer}}, err
 			}
 			gate := newWaves(o, filepath.Join(t.TempDir(), "waves")).newGate("", settings)

@@ -20,13 +20,13 @@ func TestGateLogsEachReasonOfAWaitOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		dir := t.TempDir()
-		o := Options{
-			Store:   staging.New(worldOf(t, 0, nil).store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(dir)),
-			Log:     slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-			CatchUp: NewCatchUp(),
-			Peers:   func() []p2p.PeerStatus { return nil },
-			Paused:  func() bool { return true },
+		dir, caughtUp := t.TempDir(), make(chan struct{})
+		o := gateOptions{
+			Store:    staging.New(loneStore(t), record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(dir)),
+			Log:      slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+			CaughtUp: caughtUp,
+			Peers:    func() []p2p.PeerStatus { return nil },
+			Paused:   func() bool { return true },
 		}
 		g := newWaves(o, filepath.Join(dir, "waves.json")).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}})
 		g.ctx = t.Context()
@@ -38,7 +38,7 @@ func TestGateLogsEachReasonOfAWaitOnce(t *testing.T) {
 			}
 		}
 		lookThrice()
-		close(o.CatchUp.done)
+		close(caughtUp)
 		lookThrice()
 		for _, kind := range []holdup.ReasonKind{holdup.WaitStarting, holdup.WaitPaused} {
 			if n := strings.Count(log.String(), holdup.Reason{Kind: kind}.String()); n != 1 {

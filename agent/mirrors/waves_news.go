@@ -87,7 +87,7 @@ func (g *waveGate) expireNews() {
 }
 
 // newsFor returns the news of the first gate that has the topic of a follower; nil if there is none.
-func newsFor(follower *apiv1.WaveFollower, mirrors []state, mayRead func(path string) bool) *news {
+func newsFor(follower *apiv1.WaveFollower, mirrors []gatedState, mayRead func(path string) bool) *news {
 	hidden := func(p mirror.Planned) bool { return !mayRead(p.Path) }
 	for _, m := range mirrors {
 		for _, n := range []*news{&m.gate.news, &m.gate.aside.news} {

@@ -27,9 +27,6 @@ import (
 // No path of one host reaches the other. If the part of web2 has been replaced or repaired since, its pass only ends its refusal: it has
 // never run the write as it was.
 
-// source returns the part of the store by which other hosts know the mirror: the path of a service's single value, or else the prefix.
-func (s *state) source() string { return cmp.Or(s.value, s.status.GetPrefix()) }
-
 // counterparts returns the prefixes that are to another host what a prefix is to this one. It leaves out those that the host may not read.
 func (n *waveNetwork) counterparts(prefix string, host record.PublicKey) []string {
 	rights := n.Store.Policy()
@@ -137,8 +134,8 @@ func together(a, b wave.Answer) wave.Answer {
 }
 
 // AnswerWrites implements hostquestion.Waves.
-func (s *Set) AnswerWrites(asker record.PublicKey, q *apiv1.WritesQuestion) *apiv1.WritesAnswer {
-	parts, err := s.answerOwn(asker, q)
+func (h *waves) AnswerWrites(asker record.PublicKey, q *apiv1.WritesQuestion) *apiv1.WritesAnswer {
+	parts, err := h.answerOwn(asker, q)
 	if err != nil { // the question is invalid, or the agent stops: the asker asks about its paths instead
 		return &apiv1.WritesAnswer{}
 	}
@@ -146,7 +143,7 @@ func (s *Set) AnswerWrites(asker record.PublicKey, q *apiv1.WritesQuestion) *api
 }
 
 // answerOwn answers a question about writes, for the counterparts of the asking mirror. It returns nil if there are none.
-func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WritesQuestion) (*apiv1.WaveAnswer, error) {
+func (h *waves) answerOwn(asker record.PublicKey, q *apiv1.WritesQuestion) (*apiv1.WaveAnswer, error) {
 	if max(len(q.GetWrites()), len(q.GetPrefixes())) > wavesPaths {
 		return nil, errTooManyPaths
 	}
@@ -154,20 +151,20 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WritesQuestion) (*apiv1
 	if err != nil || len(writes) == 0 {
 		return nil, cmp.Or(err, errors.New("no writes"))
 	}
-	isCounterpart := func(m state) bool {
+	isCounterpart := func(m gatedState) bool {
 		named := m.hasWaves(q.GetWaves()) && slices.Contains(q.GetPrefixes(), m.source())
-		return named && len(s.waves.counterparts(m.source(), asker)) > 0 // else the asker cannot have such a mirror
+		return named && len(h.counterparts(m.source(), asker)) > 0 // else the asker cannot have such a mirror
 	}
-	counterparts := slices.DeleteFunc(s.states(), func(m state) bool { return !isCounterpart(m) })
+	counterparts := slices.DeleteFunc(h.states(), func(m gatedState) bool { return !isCounterpart(m) })
 	if len(counterparts) == 0 {
 		return nil, nil
 	}
-	parts, err := ownPartsOf(s.o.Store, counterparts[0].source(), writes)
+	parts, err := ownPartsOf(h.Store, counterparts[0].source(), writes)
 	if err != nil {
 		return nil, err
 	}
-	parts, wasRepaired := s.withoutRepaired(parts, counterparts)
-	parts, mirrors := s.mirroredParts(parts, q.GetWaves(), isCounterpart)
+	parts, wasRepaired := h.withoutRepaired(parts, counterparts)
+	parts, mirrors := h.mirroredParts(parts, q.GetWaves(), isCounterpart)
 
 	asked := inquiry{tests: q.GetTests(), template: q.GetTemplate(), aside: q.GetAside(), commands: map[string]bool{}}
 	asked.definition = progress.Definition(q.GetDefinition())
@@ -188,13 +185,13 @@ func (s *Set) answerOwn(asker record.PublicKey, q *apiv1.WritesQuestion) (*apiv1
 			links = append(links, w)
 		}
 	}
-	a, err := s.replyTo(s.waves.place(asker), asked, links, mirrors, q.GetWaves())
+	a, err := h.replyTo(h.place(asker), asked, links, mirrors, q.GetWaves())
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case a.Kind == wave.Refused:
-		s.noteOwnRefusal(mirrors, isCounterpart, writes)
+		h.noteOwnRefusal(mirrors, isCounterpart, writes)
 	case a.Kind == wave.NotParticipating && a.Grounds == 0 && wasRepaired:
 		a.Kind = wave.Healthy // without For, as in withRepairs
 	case a.Kind == wave.NotParticipating && len(parts) == 0:
@@ -264,10 +261,10 @@ func ownPartsOf(store staging.Store, prefix string, writes []mirror.Planned) (pa
 
 // withoutRepaired leaves out the replaced parts of the writes that no mirror is trying or failing with any more, and reports whether there
 // were any. What becomes of their successors then says nothing about those writes.
-func (s *Set) withoutRepaired(parts []ownPart, mirrors []state) (rest []ownPart, wasRepaired bool) {
+func (h *waves) withoutRepaired(parts []ownPart, mirrors []gatedState) (rest []ownPart, wasRepaired bool) {
 	open := map[record.ID]bool{}
 	for _, m := range mirrors {
-		s.waves.memory.complete(m.gate)
+		h.memory.complete(m.gate)
 		for _, p := range m.reachedBy(m.gate.versions()) {
 			open[p.Version.Write] = true
 		}
@@ -277,15 +274,15 @@ func (s *Set) withoutRepaired(parts []ownPart, mirrors []state) (rest []ownPart,
 }
 
 // mirroredParts returns the parts that a counterpart has a file for, and all mirrors with some steps. Only the counterparts have files.
-func (s *Set) mirroredParts(parts []ownPart, steps []string, isCounterpart func(state) bool) (mirrored []ownPart, mirrors []state) {
+func (h *waves) mirroredParts(parts []ownPart, steps []string, isCounterpart func(gatedState) bool) (mirrored []ownPart, mirrors []gatedState) {
 	var of []progress.PathVersion
 	for _, p := range parts {
 		of = append(of, progress.PathVersion{Path: p.Path, Version: p.Version})
 	}
-	mirrors = s.alike(steps, of)
+	mirrors = h.alike(steps, of)
 	files := make([][]fileState, len(mirrors))
 	for i, p := range parts {
-		if !slices.ContainsFunc(mirrors, func(m state) bool { return isCounterpart(m) && m.files[i].mirrored }) {
+		if !slices.ContainsFunc(mirrors, func(m gatedState) bool { return isCounterpart(m) && m.files[i].mirrored }) {
 			continue
 		}
 		mirrored = append(mirrored, p)
@@ -305,10 +302,28 @@ func (s *Set) mirroredParts(parts []ownPart, steps []string, isCounterpart func(
 
 // noteOwnRefusal records that the counterparts have stopped some writes. The repair may be a write for this host alone, so a later pass
 // here proves nothing for the others.
-func (s *Set) noteOwnRefusal(mirrors []state, isCounterpart func(state) bool, writes []mirror.Planned) {
+func (h *waves) noteOwnRefusal(mirrors []gatedState, isCounterpart func(gatedState) bool, writes []mirror.Planned) {
 	for i, m := range mirrors {
 		if isCounterpart(m) {
-			s.waves.memory.noteRefusedParts(&mirrors[i], writes)
+			h.memory.noteRefusedParts(&mirrors[i], writes)
 		}
 	}
+}
+
+// unmirroredParts returns the versions of some writes that no mirror of this host takes, and that nobody has confirmed or replaced.
+func (h *waves) unmirroredParts(writes []crdtstore.Item, takes func(path string) bool) ([]mirror.Planned, error) {
+	var asked, rest []mirror.Planned
+	for _, w := range writes {
+		asked = append(asked, mirror.Planned{Version: w.Version})
+	}
+	parts, err := ownPartsOf(h.Store, "/", asked)
+	for _, p := range parts {
+		if !p.isReplaced() && !takes(p.Path) {
+			rest = append(rest, p.Planned)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return awaitedOf(h.Store, rest, true)
 }

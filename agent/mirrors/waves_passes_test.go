@@ -55,15 +55,15 @@ func TestG14_OnlyARecentPassOfAMemberForTheSameQuestionCounts(t *testing.T) {
 		"a short key":          func(h *handedOn) { h.forge = func(p *apiv1.WavePass) { p.Host = p.Host[1:] } },
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w, dir := worldOf(t, 0, nil), t.TempDir()
-		store := staging.New(w.store, record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(dir))
-		g := newWaves(Options{Store: store, Log: quiet()}, filepath.Join(dir, "waves.json")).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCheck})
+		dir := t.TempDir()
+		store := staging.New(loneStore(t), record.PublicKey{1}, func() bool { return true }, staging.OpenTaken(dir))
+		g := newWaves(gateOptions{Store: store, Log: quiet()}, filepath.Join(dir, "waves.json")).newGate("/d", waveSettings{Steps: wave.Steps{"1", "all"}, Tests: testsMirror | testsCheck})
 		g.turn = wave.NewTurn(g.Steps, g.hold(), wave.ID{1})
 		g.turn.Members(make([]wave.ID, 70))
-		change, key := []mirror.Planned{{Path: "/app/site", Version: at(20), Had: at(2)}}, record.KeyOf(simKey("operator"))
+		change, key := []mirror.Planned{{Path: "/app/site", Version: at(20), Had: at(2)}}, record.KeyOf(simKey("alone"))
 		for name, spoil := range cases {
 			h := handedOn{question: g.pageQuestion(change), follower: g.follower(change), host: key, member: true, forge: func(*apiv1.WavePass) {}}
-			h.answer, h.signer = messageOf(wave.Answer{Kind: wave.Healthy, For: g.hold(), Hosts: 70}), &waveNetwork{Store: store, Key: simKey("operator")}
+			h.answer, h.signer = messageOf(wave.Answer{Kind: wave.Healthy, For: g.hold(), Hosts: 70}), &waveNetwork{Store: store, Key: simKey("alone")}
 			spoil(&h)
 			signature := h.signer.sign(h.answer, digestOfQuestion(h.question, h.follower.GetHoldMs()), h.follower)
 			p := &apiv1.WavePass{Host: h.host[:], Signatures: []*apiv1.WaveSignature{signature}}

@@ -57,7 +57,7 @@ func TestG14_EveryQuestionAboutALargeChangeCounts(t *testing.T) {
 func TestEqualPutIsRecognised(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := worldOf(t, 1, nil)
+		store := loneStore(t)
 		var had record.Version
 		for _, c := range []struct {
 			op   crdtstore.Op
@@ -70,9 +70,11 @@ func TestEqualPutIsRecognised(t *testing.T) {
 			{crdtstore.Op{Delete: true}, false},
 		} {
 			c.op.Path = "/repeated"
-			v, err := w.store.Write(t.Context(), []crdtstore.Op{c.op})
-			w.must(err)
-			if got := onlyRepeats(staging.Store{Store: w.store}, []mirror.Planned{{Path: c.op.Path, Version: v, Had: had}}); got != c.want {
+			v, err := store.Write(t.Context(), []crdtstore.Op{c.op})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := onlyRepeats(staging.Store{Store: store}, []mirror.Planned{{Path: c.op.Path, Version: v, Had: had}}); got != c.want {
 				t.Errorf("%+v repeats: %t", c.op, got)
 			}
 			had = v
@@ -85,7 +87,7 @@ func TestEqualPutNeedsAPassButNoProof(t *testing.T) {
 	t.Parallel()
 	a := newAsked(t)
 	a.each(func(f *fileState) { f.Verdict.Tests = 0 })
-	a.gate.note(&state{status: a.status, commands: []string{"/"}, last: progress.Verdict{Result: progress.ResultOpen}})
+	a.gate.note(&fullState{status: a.status, commands: []string{"/"}, last: progress.Verdict{Result: progress.ResultOpen}})
 	q := a.gate.question(a.change)
 	for _, repeats := range []bool{false, true} {
 		if repeats {

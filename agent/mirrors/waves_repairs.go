@@ -24,7 +24,7 @@ type refusedPart struct {
 }
 
 // noteRefusedParts records the parts by which a mirror has stopped a change that has none of its paths.
-func (m *waveMemory) noteRefusedParts(refuser *state, change []mirror.Planned) {
+func (m *waveMemory) noteRefusedParts(refuser *gatedState, change []mirror.Planned) {
 	writes := writesOf(change)
 	var parts []refusedPart
 	for _, p := range refuser.reachedBy(refuser.gate.versions()) {
@@ -47,9 +47,9 @@ func (m *waveMemory) noteRefusedParts(refuser *state, change []mirror.Planned) {
 }
 
 // hasRefusedAPart reports whether one of some mirrors has stopped a write of a change, even if it works again by now.
-func hasRefusedAPart(mirrors []state, change []mirror.Planned) bool {
+func hasRefusedAPart(mirrors []gatedState, change []mirror.Planned) bool {
 	writes := writesOf(change)
-	return slices.ContainsFunc(mirrors, func(m state) bool {
+	return slices.ContainsFunc(mirrors, func(m gatedState) bool {
 		return slices.ContainsFunc(m.gate.RefusedParts, func(p refusedPart) bool { return writes[p.Write] })
 	})
 }
@@ -82,7 +82,7 @@ func (m *waveMemory) refusedParts(change []mirror.Planned) (parts []refusedPart,
 
 // partsRepairedWithoutTurn returns the paths that a mirror has tried together with a part of a change, that the change lacks, and that
 // the store has replaced since. A rollout of such a path gives a template all its values at once, so they get no other turn.
-func (s *Set) partsRepairedWithoutTurn(change []mirror.Planned, mirrors []state) (parts []refusedPart, err error) {
+func (h *waves) partsRepairedWithoutTurn(change []mirror.Planned, mirrors []gatedState) (parts []refusedPart, err error) {
 	own := versionsOf(change)
 	for _, m := range mirrors {
 		tried := m.gate.Tried
@@ -90,7 +90,7 @@ func (s *Set) partsRepairedWithoutTurn(change []mirror.Planned, mirrors []state)
 		if shared < 0 {
 			continue
 		}
-		stored, err := storedAt(s.o.Store, slices.Collect(maps.Keys(tried)))
+		stored, err := storedAt(h.Store, slices.Collect(maps.Keys(tried)))
 		if err != nil {
 			return nil, err
 		}
@@ -107,9 +107,9 @@ func (s *Set) partsRepairedWithoutTurn(change []mirror.Planned, mirrors []state)
 //
 // If this host mirrors the change too, it usually ends its refusal by passing the change. But if it waits for the asker to go first, both
 // would wait for ever. So it then reports the repair without a pass.
-func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, asker wave.ID) (wave.Answer, error) {
+func (h *waves) withRepairs(r reply, change []mirror.Planned, mirrors []gatedState, asker wave.ID) (wave.Answer, error) {
 	a := r.Answer
-	cannotUseTurn := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate.last.unused })
+	cannotUseTurn := slices.ContainsFunc(mirrors, func(m gatedState) bool { return m.gate.last.unused })
 	takesNoPart := a.Kind == wave.NotParticipating && (!a.Queued || cannotUseTurn) && a.Grounds == 0
 	stoppedByOther := a.Obstacle.Refused && a.Obstacle.Host != asker // the asker may learn that only from this answer
 	comesLater := a.Kind == wave.Waits && a.Queued && !stoppedByOther && slices.ContainsFunc(mirrors, waitsFor(asker))
@@ -118,9 +118,9 @@ func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, ask
 	}
 	// A version can be in place without counting as a pass, such as one to which a rollout has gone back. No further pass will come.
 	open := slices.DeleteFunc(slices.Clone(change), func(p mirror.Planned) bool { return slices.Contains(r.passed, p.Path) })
-	parts, needsPass := s.waves.memory.refusedParts(open)
+	parts, needsPass := h.memory.refusedParts(open)
 	if takesNoPart && !needsPass {
-		repaired, err := s.partsRepairedWithoutTurn(change, mirrors)
+		repaired, err := h.partsRepairedWithoutTurn(change, mirrors)
 		if err != nil {
 			return a, err
 		}
@@ -129,7 +129,7 @@ func (s *Set) withRepairs(r reply, change []mirror.Planned, mirrors []state, ask
 	if len(parts) == 0 {
 		return a, nil
 	}
-	skips, err := skippedBy(s.o.Store, change)
+	skips, err := skippedBy(h.Store, change)
 	if err != nil {
 		return a, err
 	}

@@ -34,11 +34,11 @@ func TestFirstFillAsksFewHostsThroughRelays(t *testing.T) {
 func TestFirstFillAsksNoMoreHostsThanNeededWhileTheyAreSlow(t *testing.T) {
 	for answering, want := range map[int64]int64{1: fillWitnesses, 0: 100} {
 		synctest.Test(t, func(t *testing.T) {
-			w := worldOf(t, 1, nil)
+			store := loneStore(t)
 			var asked atomic.Int64
-			o := Options{Store: staging.Store{Store: w.store}, Log: quiet()}
+			o := gateOptions{Store: staging.Store{Store: store}, Log: quiet()}
 			o.Peers = func() []p2p.PeerStatus {
-				return slices.Repeat([]p2p.PeerStatus{{Peer: record.KeyOf(simKey("operator")), Member: true}}, 100)
+				return slices.Repeat([]p2p.PeerStatus{{Peer: record.KeyOf(simKey("alone")), Member: true}}, 100)
 			}
 			o.Ask = func(ctx context.Context, _ record.PublicKey, _ *apiv1.HostQuestion) (*apiv1.HostAnswer, error) {
 				if asked.Add(1) <= answering {

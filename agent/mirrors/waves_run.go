@@ -83,13 +83,21 @@ type directCarrier struct {
 	last round
 }
 
-func (c *directCarrier) carry(_ context.Context, now state) (ruling, bool) {
+// carrier returns the carrier for a mirror in the agent; nil for a nil gate.
+func (g *waveGate) carrier() carrier {
+	if g == nil {
+		return nil
+	}
+	return &directCarrier{gate: g}
+}
+
+func (c *directCarrier) Carry(_ context.Context, now fullState) (ruling, bool) {
 	c.gate.note(&now)
 	c.last = c.gate.newRound(now.changes)
 	return c.last.ruling(), true
 }
 
-func (c *directCarrier) await(ctx context.Context, events mirrorEvents) bool {
+func (c *directCarrier) Await(ctx context.Context, events mirrorEvents) bool {
 	g, r := c.gate, &c.last
 	// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
 	// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror to be in place.
@@ -117,12 +125,14 @@ func (c *directCarrier) await(ctx context.Context, events mirrorEvents) bool {
 
 // note tells both gates the state of their mirror. If the mirror has refused a change, or works again, note also passes that on: to
 // the other gates of this host, to the other hosts, and to the memory on disk. It is called on the first gate.
-func (g *waveGate) note(s *state) {
-	g.noteRepairWithoutTurn(s)
-	g.noteRepairInPlace(s)
-	g.setMirror(*s)
+func (g *waveGate) note(s *fullState) {
+	g.noteRepairWithoutTurn(&s.state)
+	g.noteRepairInPlace(&s.state)
+	g.setMirror(s.state)
 	g.aside.setMirror(state{status: s.status, template: s.template, commands: s.commands, definition: s.definition, value: s.value})
-	g.setLock(s.lockState())
+	lock := lockStateOf(&s.state)
+	lock.lacks = s.lacksLock
+	g.setLock(lock)
 
 	// A mirror in the state held may list its first files as refused, although no command of its own has refused them.
 	refuses := len(s.refused) > 0 && s.word() != mirror.StateHeld
@@ -135,7 +145,7 @@ func (g *waveGate) note(s *state) {
 	onlyEditsStay := s.status.GetCause() == alarmcode.CauseEdited && s.status.GetPending() == 0 // only local edits differ from the store
 	works := (s.word() == mirror.StateOK || onlyEditsStay) && s.last.Result.Ended() && !s.failsInPlace()
 	fails := (refuses || s.failsInPlace()) && s.word() != mirror.StateSyncing
-	g.noteChecked(s, works)
+	g.noteChecked(&s.state, works)
 	switch {
 	case works:
 		g.announce(false) // takes back the announcement of a refusal, if there was one
@@ -143,22 +153,6 @@ func (g *waveGate) note(s *state) {
 		g.memory.update(g.dir, (*gateMemory).repairParts)
 	case fails:
 		g.announce(true) // tells the other hosts that this one has stopped the change
-	}
-}
-
-// addGate adds the gate of the mirror, which may be nil.
-func (s *state) addGate(g *waveGate) {
-	s.gate = g.snapshot()
-	if g != nil && s.gone.IsZero() {
-		s.gate.rounds = g.Steps.Rounds(g.Store.Policy().MemberCount())
-		if lock := s.status.GetRestartLock(); lock != "" { // its hosts take a change one by one
-			s.gate.rounds = max(s.gate.rounds, len(g.locks.Others(lock))+1)
-		}
-		for _, p := range s.paces {
-			s.gate.rounds = max(s.gate.rounds, p.Steps.Rounds(g.Store.Policy().MemberCount()))
-			s.gate.Hold = max(s.gate.hold(), p.Hold)
-		}
-		s.status.WavesMs = s.gate.duration().Milliseconds()
 	}
 }
 

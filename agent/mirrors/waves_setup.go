@@ -1,12 +1,18 @@
 package mirrors
 
 import (
-	"cmp"
+	"context"
+	"crypto/ed25519"
+	"log/slog"
 	"time"
 
 	"syncagent/agent/hostlock"
+	"syncagent/agent/hostquestion"
+	"syncagent/agent/staging"
+	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
-	"syncagent/sync/wave"
+	"syncagent/p2p"
 )
 
 // This file has the limits and settings of waves, and makes the gates of a host.
@@ -15,8 +21,6 @@ import (
 // with waves has a gate, at which a change waits for its turn. waves.go describes the gate.
 
 const (
-	// defaultHold is the default of waveSettings.Hold.
-	defaultHold = 10 * time.Second
 	// wavesAsked is how long a host on a LAN has to answer a question.
 	wavesAsked = 3 * time.Second
 	// wavesIdle is how often a gate looks at the other hosts when it needs no answer from them, as when no change waits.
@@ -25,31 +29,34 @@ const (
 	wavesLinger = 5 * time.Second
 	// wavesMargin is the time allowed for commands and questions, on top of the hold, in estimates of how long one step takes.
 	wavesMargin = 5 * time.Second
-	// wavesPaths is the most paths in one question to a host. A larger change takes several questions.
-	wavesPaths = 256
-	// maxWaveText is the most bytes of a reason, or of a command's output, that pass between hosts.
-	maxWaveText = 300
 )
 
-// waveSettings are the settings of a mirror that concern its waves. The agent saves them for mirrors that run in other processes.
-type waveSettings struct {
-	// Steps is the setting waves, such as 1, 10%, all: how many hosts may have the change in each step.
-	Steps wave.Steps `json:"steps"`
-	// Hold is the setting hold: how long a host must run a change without an error before that counts. Zero means defaultHold.
-	Hold time.Duration `json:"hold"`
-	// Tests is a sum of the bits testsMirror to testsProbe. It says whether this is a mirror or a template, and whether it has a
-	// check, a command and a probe. Another host's success counts only if that host tests the change at least as well.
-	Tests uint32 `json:"tests"`
-	// ShareOutput is the setting share_output: callers on other hosts may see the output of a command that has failed.
-	ShareOutput bool `json:"share_output,omitempty"`
-	// LockOnly says that the mirror has a restart lock, but no waves of its own. Its gate asks only the hosts that share the lock.
-	LockOnly bool `json:"lock_only,omitempty"`
+// gateOptions are what the gates need of their agent.
+type gateOptions struct {
+	Store staging.Store
+	Locks *hostlock.Locks
+	Log   *slog.Logger
+
+	// Mirrors returns all mirrors of the host, whether or not they run.
+	Mirrors func() []gatedMirror
+	// AskFiles has them find out how far they are with some versions. It waits for services for a quarter of a second at most.
+	AskFiles func(of []progress.PathVersion)
+
+	Network  record.NetworkID
+	Peers    func() []p2p.PeerStatus
+	Ask      hostquestion.Ask
+	CaughtUp <-chan struct{} // is closed when the store has what others wrote while the agent was down, or no member can be reached
+	Paused   func() bool     // reports whether all connections are closed on purpose; may be nil
+	Relays   Relays          // nil: members are connected or off, and none is slow
+
+	// These make waves cheaper in a large network. They may be nil.
+	Connected func() []p2p.PeerStatus
+	Near      func(ctx context.Context, members []record.PublicKey) []record.PublicKey
+	Key       ed25519.PrivateKey // of this host; it signs passes
 }
 
-// hold returns Hold, or its default.
-func (s *waveSettings) hold() time.Duration { return cmp.Or(s.Hold, defaultHold) }
-
-// waves has what all gates of a host share. Each part is safe for concurrent use.
+// waves has what all gates of a host share, and answers the gates of other hosts. It implements hostquestion.Waves.
+// Each part is safe for concurrent use.
 type waves struct {
 	// waveNetwork carries questions to other hosts.
 	*waveNetwork
@@ -57,14 +64,12 @@ type waves struct {
 	memory *waveMemory
 	// claims lists the writes that each gate keeps back, so that no mirror applies its part of a write without the others.
 	claims *claims
-	// locks are the restart locks of the host. NewSet sets them.
-	locks *hostlock.Locks
 }
 
 // newWaves returns the shared parts, and restores the memory from a file.
-func newWaves(o Options, file string) *waves {
+func newWaves(o gateOptions, file string) *waves {
 	memory := openWaveMemory(file, o.Log)
-	network := &waveNetwork{Options: o}
+	network := &waveNetwork{gateOptions: o}
 	return &waves{waveNetwork: network, memory: memory, claims: restoreClaims(memory)}
 }
 
@@ -75,13 +80,13 @@ const asideSuffix = "\x00aside"
 //
 // While a change is stopped, a mirror sets values with a TTL aside and tries them on top of its last good files. They need their own
 // waves, and the stopped change must keep what its gate knows. So each mirror has a second gate for them.
-func (w *waves) newGate(dir string, s waveSettings) *waveGate {
+func (h *waves) newGate(dir string, s waveSettings) *waveGate {
 	if len(s.Steps) == 0 {
 		return nil
 	}
 	wake := pause.NewSignal()
 	named := func(dir string) *waveGate {
-		return &waveGate{waveNetwork: w.waveNetwork, memory: w.memory, claims: w.claims, locks: w.locks, waveSettings: s, dir: dir, wake: wake}
+		return &waveGate{waveNetwork: h.waveNetwork, memory: h.memory, claims: h.claims, waveSettings: s, dir: dir, wake: wake}
 	}
 	g := named(dir)
 	g.aside = named(dir + asideSuffix)

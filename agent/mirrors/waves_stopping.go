@@ -23,22 +23,22 @@ const (
 )
 
 // sayStops tells the members that this host takes no more changes, if it has any mirror with waves.
-func (s *Set) sayStops(ctx context.Context) {
-	if slices.ContainsFunc(s.states(), func(one state) bool { return one.gate != nil }) {
+func (h *waves) sayStops(ctx context.Context) {
+	if slices.ContainsFunc(h.states(), func(one gatedState) bool { return one.gate != nil }) {
 		notice := &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Shutdown{Shutdown: &apiv1.ShutdownNotice{}}}
-		s.waves.tellConnected(context.WithoutCancel(ctx), sayStopsWait, notice) // a member that misses it only waits for longer
-		s.waves.tellRelayed(context.WithoutCancel(ctx), sayStopsWait, notice)
+		h.tellConnected(context.WithoutCancel(ctx), sayStopsWait, notice) // a member that misses it only waits for longer
+		h.tellRelayed(context.WithoutCancel(ctx), sayStopsWait, notice)
 	}
 }
 
 // NoteShutdown implements hostquestion.Waves.
-func (s *Set) NoteShutdown(sender record.PublicKey) {
-	s.waves.stopping.note(sender, true, s.o.Store.AgentTime())
+func (h *waves) NoteShutdown(sender record.PublicKey) {
+	h.stopping.note(sender, true, h.Store.AgentTime())
 }
 
 // NoteRunning implements hostquestion.Waves.
-func (s *Set) NoteRunning(sender record.PublicKey) {
-	s.waves.stopping.note(sender, false, s.o.Store.AgentTime())
+func (h *waves) NoteRunning(sender record.PublicKey) {
+	h.stopping.note(sender, false, h.Store.AgentTime())
 }
 
 // stopping has the hosts that have lately said that they stop. It is safe for concurrent use.

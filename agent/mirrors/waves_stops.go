@@ -73,15 +73,15 @@ func (g *waveGate) announcement(host record.PublicKey, change savedChange, stopp
 }
 
 // NoteRefusal implements hostquestion.Waves. It keeps only the paths that the sender may read.
-func (s *Set) NoteRefusal(sender record.PublicKey, n *apiv1.RefusalNotice) error {
-	change, err := s.waves.changeFrom(n.GetChange(), s.readableForAsker(sender))
+func (h *waves) NoteRefusal(sender record.PublicKey, n *apiv1.RefusalNotice) error {
+	change, err := h.changeFrom(n.GetChange(), h.readableForAsker(sender))
 	if err != nil {
 		return err
 	}
-	host := s.waves.place(sender)
-	s.waves.memory.noteStop(stop{Host: host, Steps: n.GetWaves(), Tests: n.GetTests(), Change: savedChangeOf(change)}, !n.GetEnded())
+	host := h.place(sender)
+	h.memory.noteStop(stop{Host: host, Steps: n.GetWaves(), Tests: n.GetTests(), Change: savedChangeOf(change)}, !n.GetEnded())
 	if n.GetEnded() {
-		s.wakeHeld(host)
+		h.wakeHeld(host)
 	}
 	return nil
 }

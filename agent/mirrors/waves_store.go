@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"syncagent/agent/staging"
-	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
@@ -49,13 +48,6 @@ func awaitedOf(store staging.Store, change []mirror.Planned, stepped bool) (of [
 	}
 	sortNewestFirst(of)
 	return of, nil
-}
-
-// versionInFiles returns the version of a value that the mirrors of this host should write to their files. If a rollout has reached
-// this host, that is the rollout's version, and otherwise the stored one. It is zero if there should be no file.
-func versionInFiles(view *staging.View, path string) record.Version {
-	item, _ := view.Get(path, false) // a value that cannot be read makes no file
-	return item.Version
 }
 
 // skippedBy returns the versions that a change has replaced before the mirror had them. Their writes are still incomplete on this host: if
@@ -128,61 +120,4 @@ func expiringOf(store staging.Store, change []mirror.Planned) map[string]bool {
 		}
 	}
 	return paths
-}
-
-// storedState is what the store of this host shows at a path.
-type storedState struct {
-	version record.Version
-	deleted bool
-}
-
-func storedAt(store staging.Store, paths []string) (map[string]storedState, error) {
-	snap, err := store.Files().Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	states := make(map[string]storedState, len(paths))
-	for _, path := range paths {
-		if record.CheckPath(path) != nil {
-			continue
-		}
-		shown, visible, err := snap.Shown(path)
-		if err != nil {
-			return nil, err
-		}
-		states[path] = storedState{shown, !visible}
-	}
-	return states, nil
-}
-
-// rolledOutAt returns what a rollout shows to the files of this host, where that differs from some states of the store. A removal has no version.
-func rolledOutAt(store staging.Store, stored map[string]storedState) (map[string]storedState, error) {
-	snap, err := store.Files().Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	rolled := map[string]storedState{}
-	for path, now := range stored {
-		v := versionInFiles(snap.(*staging.View), path)
-		bothAbsent := v.IsZero() && now.deleted
-		if v != now.version && !bothAbsent {
-			rolled[path] = storedState{v, v.IsZero()}
-		}
-	}
-	return rolled, nil
-}
-
-// deletesOf returns the paths whose version is a delete that the store shows. A template cannot tell that from a value that has yet to come.
-func deletesOf(store staging.Store, of []progress.PathVersion) map[string]bool {
-	deleted, paths := map[string]bool{}, make([]string, len(of))
-	for i, p := range of {
-		paths[i] = p.Path
-	}
-	stored, _ := storedAt(store, paths) // it fails only when the agent stops
-	for _, p := range of {
-		deleted[p.Path] = stored[p.Path] == storedState{p.Version, true}
-	}
-	return deleted
 }

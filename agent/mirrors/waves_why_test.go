@@ -21,12 +21,12 @@ func TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror(t *testing.T) {
 		{"/app/open", "", true},
 		{"/", "", false},
 	} {
-		refuser := state{
+		refuser := gatedState{
 			status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateIncomplete), LastOutput: "secret"},
 			last:   progress.Verdict{Result: progress.ResultRefused},
 			gate:   &gateState{ShareOutput: c.shares, aside: &gateState{}},
 		}
-		got := explain([]state{refuser}, []string{"/app/open/a"}, func(path string) bool { return record.Covers(c.reads, path) }).GetActivity()
+		got := explain([]gatedState{refuser}, []string{"/app/open/a"}, func(path string) bool { return record.Covers(c.reads, path) }).GetActivity()
 		if got.GetOutput() != c.want || got.GetOutputWithheld() != (c.want == "") {
 			t.Errorf("%+v: %v", c, got)
 		}
@@ -34,14 +34,14 @@ func TestG7_ExplanationHasOutputOnlyForReadersOfTheWholeMirror(t *testing.T) {
 }
 
 func TestG7_FollowerSharesOnlyTheOutputOfItsServiceWithItsReaders(t *testing.T) {
-	follower := state{
+	follower := gatedState{
 		status:       &apiv1.Mirror{Prefix: api.ServicesPrefix, Mode: "pull", State: string(mirror.StateIncomplete), LastOutput: "of all services"},
 		sharedOutput: "of the app", sharedScope: "/app",
 		last: progress.Verdict{Result: progress.ResultRefused}, gate: &gateState{aside: &gateState{}},
 	}
 	for reads, want := range map[string]string{"/app": "of the app/app", "/other": ""} {
 		mayRead := func(path string) bool { return record.AnyCovers([]string{reads, api.ServicesPrefix}, path) }
-		got := explain([]state{follower}, []string{api.ServicesPrefix + "/hosts"}, mayRead).GetActivity()
+		got := explain([]gatedState{follower}, []string{api.ServicesPrefix + "/hosts"}, mayRead).GetActivity()
 		if got.GetOutput()+got.GetScope() != want {
 			t.Errorf("a reader of %s gets %v", reads, got)
 		}
@@ -51,11 +51,11 @@ func TestG7_FollowerSharesOnlyTheOutputOfItsServiceWithItsReaders(t *testing.T) 
 func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
 	stop := holdup.ParseWaitV010("web2 stopped it: the check refused it (step 1 of 2, /app/a): secret")
 	stopped := decision{Held: true, Why: stop}
-	held := state{
+	held := gatedState{
 		status: &apiv1.Mirror{Prefix: "/app", Mode: "pull", State: string(mirror.StateSyncing)},
 		gate:   &gateState{last: stopped, queued: map[string]record.Version{"/app/a": {HLC: 1}}, aside: &gateState{}},
 	}
-	got := explain([]state{held}, []string{"/app/a"}, func(string) bool { return true }).GetReason()
+	got := explain([]gatedState{held}, []string{"/app/a"}, func(string) bool { return true }).GetReason()
 	if want := (holdup.Reason{Kind: holdup.WaitStopped, Host: "web2", Cause: "the check refused it"}); reasons.Of(got) != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -63,7 +63,7 @@ func TestG7_ReasonDoesNotQuoteTheCommandOfAnotherHost(t *testing.T) {
 
 func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
 	for taken, want := range map[bool]apiv1.MirrorActivity_Doing{false: apiv1.MirrorActivity_DOING_UNSPECIFIED, true: apiv1.MirrorActivity_DOING_CHECKING} {
-		s := state{
+		s := gatedState{
 			status: &apiv1.Mirror{State: string(mirror.StateSyncing)},
 			gate:   &gateState{Tests: testsCheck, last: decision{Turn: mirror.Turn{Take: taken}}},
 		}
@@ -74,11 +74,11 @@ func TestMirrorChecksOnlyOnceItsTurnHasCome(t *testing.T) {
 }
 
 func TestFollowerProbesWhileOneOfItsServicesDoes(t *testing.T) {
-	busy := func(prefix string) state {
-		return state{status: &apiv1.Mirror{Prefix: prefix, State: string(mirror.StateOK)}, triggers: []*apiv1.Trigger{{Pending: true}}}
+	busy := func(prefix string) gatedState {
+		return gatedState{status: &apiv1.Mirror{Prefix: prefix, State: string(mirror.StateOK)}, triggers: []*apiv1.Trigger{{Pending: true}}}
 	}
-	probing := state{status: &apiv1.Mirror{Prefix: "/app", State: string(mirror.StateOK), Probing: true}}
-	all := []state{busy(api.ServicesPrefix), busy("/other"), probing}
+	probing := gatedState{status: &apiv1.Mirror{Prefix: "/app", State: string(mirror.StateOK), Probing: true}}
+	all := []gatedState{busy(api.ServicesPrefix), busy("/other"), probing}
 	for prefix, want := range map[string]apiv1.MirrorActivity_Doing{
 		api.ServicesPrefix: apiv1.MirrorActivity_DOING_PROBING,
 		"/other":           apiv1.MirrorActivity_DOING_RELOADING,

@@ -153,12 +153,12 @@ func (all *claims) repairsBeside(gate string, writes writeSet) bool {
 }
 
 // expire ends the claims that count no more, given the states of all mirrors. It returns the writes that are stopped, by gate.
-func (all *claims) expire(mirrors []state) (held map[string]writeSet) {
+func (all *claims) expire(mirrors []gatedState) (held map[string]writeSet) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	held = map[string]writeSet{}
 	for gate, c := range all.byGate {
-		known := slices.ContainsFunc(mirrors, func(m state) bool { return m.gate != nil && m.gate.dir == mirrorOf(gate) })
+		known := slices.ContainsFunc(mirrors, func(m gatedState) bool { return m.gate != nil && m.gate.dir == mirrorOf(gate) })
 		silent, stopped := time.Since(c.at) > claimKept, c.stopped()
 		switch {
 		case len(c.writes) == 0, !known, silent && len(stopped) == 0:
@@ -174,9 +174,9 @@ func (all *claims) expire(mirrors []state) (held map[string]writeSet) {
 }
 
 // updateClaims ends the claims that count no more, and saves those that are held.
-func (s *Set) updateClaims() {
-	held := s.waves.claims.expire(s.states())
-	s.waves.memory.update(ofHost, func(m *gateMemory) bool {
+func (h *waves) updateClaims() {
+	held := h.claims.expire(h.states())
+	h.memory.update(ofHost, func(m *gateMemory) bool {
 		changed := !maps.EqualFunc(m.Held, held, maps.Equal)
 		m.Held = held
 		return changed
@@ -249,7 +249,7 @@ const laterSuffix = "\x00later"
 
 // noteClaims has the other gates of the host hold the writes that this mirror has refused or cannot render, and ends the claims on what waits
 // no more. A mirror that starts or does not run has not compared its files with the store, so its claims stay.
-func (g *waveGate) noteClaims(s *state, refuses bool) {
+func (g *waveGate) noteClaims(s *fullState, refuses bool) {
 	lacks := s.unrendered
 	if len(lacks) > 0 {
 		skips, _ := skippedBy(g.Store, lacks) // it fails only when the agent stops
@@ -327,7 +327,7 @@ func pathOfWrite(change []mirror.Planned, write string) string {
 
 // otherParts returns the versions that the writes of a change have led to in other mirrors, the newest first, and for each of their paths
 // a path of the change that came with the same write.
-func otherParts(change []mirror.Planned, others []state) (parts []mirror.Planned, ownPaths map[string]string) {
+func otherParts(change []mirror.Planned, others []gatedState) (parts []mirror.Planned, ownPaths map[string]string) {
 	byWrite, ownPaths := map[record.ID]string{}, map[string]string{}
 	for _, p := range slices.Backward(change) {
 		byWrite[p.Version.Write] = p.Path
@@ -360,7 +360,7 @@ func (g *gateState) versions() map[string]record.Version {
 
 // reachedBy returns the versions whose writes a mirror answers for, given those of its gates. A refused one counts until what has replaced it
 // passes. Of a mirror that has been failing, only the first such version counts: nothing tells whether other hosts run the later ones.
-func (s *state) reachedBy(now map[string]record.Version) (reached []progress.PathVersion) {
+func (s *gatedState) reachedBy(now map[string]record.Version) (reached []progress.PathVersion) {
 	if s.gate.FailsAt != "" {
 		return savedChange{s.gate.FailsAt: s.gate.FailsVersion}.list()
 	}
@@ -375,7 +375,7 @@ func (s *state) reachedBy(now map[string]record.Version) (reached []progress.Pat
 
 // withOtherParts returns the answer about a change, given the answer about the other parts of its writes. The mirrors have their
 // files for the change.
-func withOtherParts(own, other wave.Answer, mirrors []state) wave.Answer {
+func withOtherParts(own, other wave.Answer, mirrors []gatedState) wave.Answer {
 	switch {
 	case own.Kind == wave.Refused && !outranks(other, own):
 	case other.Kind == wave.Refused, own.Kind == wave.Healthy && other.Obstacle.Refused:
@@ -389,7 +389,7 @@ func withOtherParts(own, other wave.Answer, mirrors []state) wave.Answer {
 }
 
 // keptAllTexts reports whether the versions that some mirrors were asked about have altered none of their files.
-func keptAllTexts(mirrors []state) bool {
+func keptAllTexts(mirrors []gatedState) bool {
 	altered := func(f fileState) bool { return f.mirrored && !f.SameText }
-	return !slices.ContainsFunc(mirrors, func(m state) bool { return slices.ContainsFunc(m.files, altered) })
+	return !slices.ContainsFunc(mirrors, func(m gatedState) bool { return slices.ContainsFunc(m.files, altered) })
 }

@@ -89,3 +89,46 @@ func TestServiceThatHangsAtItsStart(t *testing.T) {
 		})
 	}
 }
+
+// A write that waits for mirrors finds one at every moment, however long the mirror of a single value takes to start.
+func TestSupersededMirrorReportsUntilTheAgentKnowsTheNextOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		services, err := newServices(nil, "", quiet())
+		if err != nil {
+			t.Fatal(err)
+		}
+		agent := &client.Client{Mirrors: agentSocket{set: &Set{services: services}}}
+		var serving sync.WaitGroup
+		t.Cleanup(serving.Wait)
+		newMirror := func() *Mirror {
+			m, err := New(&config.MirrorConfig{Prefix: "/p", Dir: t.TempDir()}, slowSource{}, Setup{StateDir: t.TempDir(), Log: quiet(), Poll: time.Hour})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return m
+		}
+		requireOnly := func(one *Mirror) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			services.mu.Lock()
+			defer services.mu.Unlock()
+			for _, known := range services.list {
+				if known.last.status.GetDir() != one.Status().Dir || !known.gone.IsZero() {
+					t.Errorf("the agent knows %v", known.last.status)
+				}
+			}
+			if len(services.list) != 1 {
+				t.Errorf("the agent knows %d mirrors", len(services.list))
+			}
+		}
+		empty, next := newMirror(), newMirror()
+		defer empty.HandOver()()
+		ctx, stop := context.WithCancelCause(t.Context())
+		time.AfterFunc(time.Second, func() { stop(ErrSuperseded) })
+		_ = empty.Serve(ctx, agent)
+		requireOnly(empty)
+		next.TakeOver(empty)
+		serving.Go(func() { _ = next.Serve(t.Context(), agent) })
+		requireOnly(next)
+	})
+}
