@@ -175,9 +175,9 @@ var bugs = []bug{
 	{"rollout-trusts-same-text", by("cmd/syncagent/internal/lives", "TestG13_CanaryWithAnOverrideProvesNothing"), []edit{
 		{`reached && mode == api.ModeTemplate`, notBug},
 	}},
-	{"write-held-after-rollout", story("TestG14_RolloutReleasesTheRestOfTheWriteThatItRepairs"), []edit{{`parts[i].Version = now.version`, skipped}}},
-	{"stopped-text-exempt", by("agent/mirrors", "TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves"), []edit{
-		{`versionInFiles(view, p.Path) == p.Version`, orBug},
+	{"write-held-after-rollout", story("TestG14_RolloutReleasesTheRestOfTheWriteThatItRepairs"), []edit{{`parts[i].Version = now.Version`, skipped}}},
+	{"stopped-text-exempt", by("agent/mirrors/mirrorset", "TestG14_RolloutExemptsOnlyItsOwnVersionFromTheWaves"), []edit{
+		{`state.VersionInFiles(view, p.Path) == p.Version`, orBug},
 	}},
 	{"no-canary-for-loners", by("agent/rollout", "TestG13_EverySetGetsACanaryOfItsOwnRound"), []edit{{`agent/rollout/sets.go: len(rest) > 1`, notBug}}},
 	{"repair-stays-refused", story("TestG14_HostWithAPartOfAWriteDoesNotStopItsRepair"), []edit{{`rest[0].Version.HLC > part[0].Version.HLC`, notBug}}},

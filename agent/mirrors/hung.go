@@ -14,15 +14,15 @@ import (
 )
 
 // A call to a mount that hangs cannot be cancelled, so only the goroutine of a mirror may make one. A mirror whose path hangs is left out
-// when a group is made, until Set.Retry finds that it answers. One that hangs at the end of its group is left behind. It keeps the lock of
+// when a group is made, until mirrorset.Set.Retry finds that it answers. One that hangs at the end of its group is left behind. It keeps the lock of
 // its journal, so its successor begins only after it has ended.
 
 // hangCheck is how often a mirror that is to end looks whether it hangs.
 const hangCheck = time.Second
 
-// paths finds out whether paths can be looked up. The zero value is ready, and safe for concurrent use.
-type paths struct {
-	lookUp func(path string) // for tests; nil: on the disk
+// Disk finds out whether paths can be looked up. The zero value is ready, and safe for concurrent use.
+type Disk struct {
+	LookUp func(path string) // for tests; nil: on the disk
 
 	mu        sync.Mutex
 	probes    map[string]*stall.Probe[struct{}]
@@ -30,7 +30,7 @@ type paths struct {
 }
 
 // abandon notes that a mirror is left behind, until it has ended.
-func (p *paths) abandon(one *Mirror, ended <-chan error) {
+func (p *Disk) abandon(one *Mirror, ended <-chan error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.abandoned = append(p.abandoned, one)
@@ -54,8 +54,8 @@ func (one *Mirror) awaitsPredecessor() bool {
 		one.Mirror.Status().State == mirror.StateFailing
 }
 
-// hangs takes two seconds to report that a path hangs, and no time to report that it still does.
-func (p *paths) hangs(path string) bool {
+// Hangs takes two seconds to report that a path hangs, and no time to report that it still does.
+func (p *Disk) Hangs(path string) bool {
 	p.mu.Lock()
 	if p.probes == nil {
 		p.probes = map[string]*stall.Probe[struct{}]{}
@@ -67,23 +67,23 @@ func (p *paths) hangs(path string) bool {
 	}
 	p.mu.Unlock()
 	_, answered := probe.Call(func() (none struct{}) {
-		p.touch(path)
+		p.Touch(path)
 		return none
 	})
 	return !answered
 }
 
-// touch returns when the file systems on a path have answered.
-func (p *paths) touch(path string) {
-	if p.lookUp != nil {
-		p.lookUp(path)
+// Touch returns when the file systems on a path have answered.
+func (p *Disk) Touch(path string) {
+	if p.LookUp != nil {
+		p.LookUp(path)
 	} else {
 		_, _ = filepath.EvalSymlinks(path) // an error is an answer, too
 	}
 }
 
 // runUnlessHung is Run, but does not wait for a mirror that hangs after the end of ctx.
-func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
+func (one *Mirror) runUnlessHung(ctx context.Context, disk *Disk) error {
 	if one.paused { // a service, which only reports
 		<-ctx.Done()
 		return nil
@@ -107,7 +107,7 @@ func (one *Mirror) runUnlessHung(ctx context.Context, disk *paths) error {
 			return err
 		case <-time.After(hangCheck):
 		}
-		if one.stalled() != "" || disk.hangs(one.Status().Dir) {
+		if one.stalled() != "" || disk.Hangs(one.Status().Dir) {
 			cmp.Or(one.log, slog.Default()).Warn("the mirror hangs, and is left behind: it ends when its file system answers")
 			disk.abandon(one, ended)
 			return nil

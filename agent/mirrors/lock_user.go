@@ -6,6 +6,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/hostlock"
+	"syncagent/agent/mirrors/internal/state"
 	"syncagent/sync/mirror"
 )
 
@@ -34,8 +35,8 @@ func (one *Mirror) lockPurpose() *apiv1.LockPurpose {
 		return nil
 	}
 	change := one.Snapshot().Locked()
-	sortNewestFirst(change)
-	return &apiv1.LockPurpose{Values: waitingValues(remembered(change)), Probes: one.times.probe > 0}
+	state.SortNewestFirst(change)
+	return &apiv1.LockPurpose{Values: state.WaitingValues(state.Remembered(change)), Probes: one.times.probe > 0}
 }
 
 // askLock sends a request about the lock to the agent.

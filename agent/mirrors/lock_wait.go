@@ -6,6 +6,7 @@ import (
 
 	"syncagent/agent/config"
 	"syncagent/agent/hostlock"
+	"syncagent/agent/mirrors/internal/state"
 	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/restartlock"
@@ -13,7 +14,7 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// This file has the side of a mirror whose change waits for a restart lock. lock_gate.go has the steps, and the side of its gates.
+// This file has the side of a mirror whose change waits for a restart lock. agent/mirrors/internal/gates/lock.go has the steps, and the side of its gates.
 
 // lockGate is the side of the mirror. One goroutine uses it.
 type lockGate struct {
@@ -26,25 +27,25 @@ func (l *lockGate) lacks(change, aside []mirror.Planned) bool {
 	if l.one.lock == nil {
 		return false
 	}
-	paths := plannedPaths(slices.Concat(change, aside))
+	paths := state.PlannedPaths(slices.Concat(change, aside))
 	l.due = l.due && len(paths) > 0
 	return !l.one.lock.AtGate(paths, l.due)
 }
 
 // decision turns a ruling on the changes at both gates into the decision for the mirror. It keeps a change back whose lock has gone since
 // its gate has looked.
-func (l *lockGate) decision(r ruling, change, aside []mirror.Planned) mirror.Decision {
-	changeIsDue, asideIsDue := r.change.isDue(change), r.aside.isDue(aside)
-	l.due = changeIsDue || asideIsDue || len(r.change.released)+len(r.aside.released) > 0
+func (l *lockGate) decision(r state.Ruling, change, aside []mirror.Planned) mirror.Decision {
+	changeIsDue, asideIsDue := r.Change.IsDue(change), r.Aside.IsDue(aside)
+	l.due = changeIsDue || asideIsDue || len(r.Change.Released)+len(r.Aside.Released) > 0
 	if l.lacks(change, aside) {
-		r.change, r.aside = r.change.withoutLock(change), r.aside.withoutLock(aside)
+		r.Change, r.Aside = r.Change.WithoutLock(change), r.Aside.WithoutLock(aside)
 	}
-	l.one.onlyLock.Store(r.change.isDue(change) || (l.one.lockOnly && !r.change.Held))
+	l.one.onlyLock.Store(r.Change.IsDue(change) || (l.one.lockOnly && !r.Change.Held))
 	return mirror.Decision{
-		Change: mirror.Ruling{About: change, Turn: r.change.Turn, Released: r.change.released},
-		Aside:  mirror.Ruling{About: aside, Turn: r.aside.Turn, Released: r.aside.released},
-		Lifted: r.lifted,
-		Retry:  r.retry,
+		Change: mirror.Ruling{About: change, Turn: r.Change.Turn, Released: r.Change.Released},
+		Aside:  mirror.Ruling{About: aside, Turn: r.Aside.Turn, Released: r.Aside.Released},
+		Lifted: r.Lifted,
+		Retry:  r.Retry,
 	}
 }
 
@@ -96,7 +97,7 @@ func (one *Mirror) addLockWait(s *mirror.Status) {
 		return
 	}
 	why := one.lockWait()
-	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == mirror.WaitsForTurn+waitsForLock.String() })
+	s.Notes = slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return note == mirror.WaitsForTurn+state.WaitsForLock.String() })
 	if !why.IsZero() {
 		s.Notes = append(s.Notes, why.String())
 	}

@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/config"
 	"syncagent/agent/hostlock"
+	"syncagent/agent/mirrors/internal/state"
 	"syncagent/agent/source"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/holdup"
@@ -50,10 +51,10 @@ type Mirror struct {
 	shareOutput bool
 	expiryUnset bool     // strict_expiry is left out, although it would make a difference to renewed values
 	guarded     bool     // a change can wait or be refused
-	prepare     preparer // nil: it has no agent on this host
+	prepare     Preparer // nil: it has no agent on this host
 	once        bool     // it has Setup.WarnOnce
 	source      *Source  // nil: its values come from something else
-	disk        stall.Probe[fileState]
+	disk        stall.Probe[state.File]
 	search      stall.Probe[searchResult]
 
 	lock     restartlock.User // nil: its commands wait for no restart lock
@@ -61,12 +62,12 @@ type Mirror struct {
 	lockOnly bool             // it has no waves besides those that its lock needs
 	onlyLock atomic.Bool      // the change that waits lacks nothing but a lock
 
-	prefix  string                // that it mirrors; for a single file, the one above its value
-	target  string                // its directory, or its one file
-	single  bool                  // that file is a value
-	value   *mirror.Single        // nil unless it mirrors a single value, in either form
-	isValue atomic.Bool           // see Setup.OnValue
-	paths   atomic.Pointer[paths] // of the process; nil: it has not been started
+	prefix  string               // that it mirrors; for a single file, the one above its value
+	target  string               // its directory, or its one file
+	single  bool                 // that file is a value
+	value   *mirror.Single       // nil unless it mirrors a single value, in either form
+	isValue atomic.Bool          // see Setup.OnValue
+	paths   atomic.Pointer[Disk] // of the process; nil: it has not been started
 
 	// See Start.
 	standsIn  bool        // it never runs
@@ -107,7 +108,7 @@ type Setup struct {
 	OnConfirmed func(sums map[string][sha256.Size]byte) error
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
-	// Poll is Options.Poll.
+	// Poll is mirrorset.Options.Poll.
 	Poll time.Duration
 	// WarnOnce is that of mirror.Options. Set it only for a mirror that runs once, and whose source is the agent of this host.
 	WarnOnce func(warning string)
@@ -236,9 +237,9 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	return one, o, nil
 }
 
-func (one *Mirror) waveSettings() waveSettings {
+func (one *Mirror) waveSettings() state.WaveSettings {
 	steps, hold := one.Waves()
-	return waveSettings{Steps: steps, Hold: hold, Tests: kindOf(one.mode) | one.commands, ShareOutput: one.shareOutput, LockOnly: one.lockOnly}
+	return state.WaveSettings{Steps: steps, Hold: hold, Tests: state.TestsOfMode(one.mode) | one.commands, ShareOutput: one.shareOutput, LockOnly: one.lockOnly}
 }
 
 // Template returns the text of a template; nil for other mirrors.
@@ -287,7 +288,7 @@ func (one *Mirror) complete(s mirror.Status) mirror.Status {
 		s.State, s.LastError, s.Cause, s.Reason = mirror.StateFailing, one.closed, alarmcode.CauseClosed, holdup.Reason{}
 	}
 	if one.paused {
-		s.State, s.LastError, s.Cause = statePaused, "its configuration says so: files do not follow, and no command runs", ""
+		s.State, s.LastError, s.Cause = state.Paused, "its configuration says so: files do not follow, and no command runs", ""
 		s.Reason = holdup.Reason{}
 	}
 	return s
@@ -331,15 +332,15 @@ func (one *Mirror) Progress(path string) (p mirror.Progress, mirrored bool) {
 	if !one.Takes(path) {
 		return p, false
 	}
-	f, answered := one.disk.Call(func() (f fileState) {
-		f.Progress, f.mirrored = one.Mirror.Progress(path)
+	f, answered := one.disk.Call(func() (f state.File) {
+		f.Progress, f.Mirrored = one.Mirror.Progress(path)
 		return f
 	})
 	if !answered {
-		f = fileState{Missing: true, mirrored: true}
+		f = state.File{Missing: true, Mirrored: true}
 	}
 	if f.Fault.IsZero() && one.stalled() != "" {
 		f.Fault, f.Kind = holdup.Fault("the mirror makes no progress"), progress.FaultMirror
 	}
-	return f.Progress, f.mirrored
+	return f.Progress, f.Mirrored
 }

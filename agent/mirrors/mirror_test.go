@@ -2,11 +2,13 @@ package mirrors
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
+	"syncagent/agent/mirrors/internal/state"
 	"syncagent/sync/trigger"
 )
 
@@ -29,9 +31,9 @@ func TestCommandsThatCanBeRolledBackCount(t *testing.T) {
 	for range 2 {
 		one.triggers.Try(t.Context(), trigger.Command{Args: []string{"reload"}, Timeout: time.Minute}, succeeds, []trigger.Change{{Path: "/a"}})
 	}
-	reported, err := stateOf((&fullState{status: &apiv1.Mirror{}, trialRuns: one.trialRuns()}).message(), time.Now())
-	if inAgent := NewLocal(one, Agent{}).TriggerRuns(); err != nil || inAgent != 2 || reported.trialRuns != 2 {
-		t.Errorf("%d runs in the agent, %d in a service, %v", inAgent, reported.trialRuns, err)
+	reported, err := state.OfReport((&state.Full{Status: &apiv1.Mirror{}, TrialRuns: one.trialRuns()}).Message(), time.Now())
+	if inAgent := NewLocal(one, Agent{}).TriggerRuns(); err != nil || inAgent != 2 || reported.TrialRuns != 2 {
+		t.Errorf("%d runs in the agent, %d in a service, %v", inAgent, reported.TrialRuns, err)
 	}
 }
 
@@ -47,3 +49,5 @@ func TestStatusOfACommandThatWasKilled(t *testing.T) {
 		t.Errorf("output %q", got)
 	}
 }
+
+func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }

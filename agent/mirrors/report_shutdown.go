@@ -7,14 +7,16 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"syncagent/agent/mirrors/internal/state"
 )
 
 // When a host reboots or its package is upgraded, systemd stops its services before its agent. A wait that asked in between would fail for
 // a service that is about to return. So the last report of such a service has CauseHostStops. The agent cannot find that out
 // itself: without root it reaches systemd only through D-Bus, which may have stopped already.
 
-// shutdownWait limits the question to systemd, and then the time for the last report. The agent may hold the one before for reportHeld.
-const shutdownWait = 2 * reportHeld
+// shutdownWait limits the question to systemd, and then the time for the last report. The agent may hold the one before for state.ReportHeld.
+const shutdownWait = 2 * state.ReportHeld
 
 // isShuttingDown reports whether systemd runs this process, and is shutting the host down or restarting the agent.
 func isShuttingDown(ctx context.Context) bool {

@@ -22,6 +22,7 @@ import (
 	"syncagent/agent/config"
 	"syncagent/agent/fake"
 	"syncagent/agent/kv"
+	"syncagent/agent/mirrors/internal/state"
 	"syncagent/agent/source"
 	"syncagent/crdtstore"
 	"syncagent/internal/sys/pause"
@@ -43,7 +44,7 @@ func (a *failingAgent) ReportMirror(ctx context.Context, r *connect.Request[apiv
 	if !prepares {
 		pause.For(ctx, time.Second)
 	}
-	return connect.NewResponse(&apiv1.ReportMirrorResponse{Revision: reportRevision}), nil
+	return connect.NewResponse(&apiv1.ReportMirrorResponse{Revision: state.ReportRevision}), nil
 }
 
 // refusedService is a service for /p and its agent.

@@ -137,8 +137,8 @@ func templateOptions(tc *config.TemplateConfig, file string) template.Options {
 	}
 }
 
-// triggerSpec is a trigger of the configuration as a Runner runs it. Its name contains a slash, so it differs from those of files.
-func triggerSpec(t *config.TriggerConfig) (trigger.Spec, error) {
+// TriggerSpec is a trigger of the configuration as a Runner runs it. Its name contains a slash, so it differs from those of files.
+func TriggerSpec(t *config.TriggerConfig) (trigger.Spec, error) {
 	prefix, err := record.CleanPrefix(t.Path)
 	return trigger.Spec{
 		Name:        "config/" + t.Title(),

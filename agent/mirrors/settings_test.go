@@ -102,7 +102,7 @@ func TestEverySettingReachesItsTemplate(t *testing.T) {
 
 func TestEverySettingReachesItsTrigger(t *testing.T) {
 	checkEverySetting(t, config.TriggerConfig{Path: "/p", Command: []string{"reload"}}, func(tc *config.TriggerConfig) trigger.Spec {
-		spec, err := triggerSpec(tc)
+		spec, err := TriggerSpec(tc)
 		if err != nil {
 			t.Fatal(err)
 		}
