@@ -37,7 +37,7 @@ type Responder struct {
 	Departure *Departure
 	Alias     func() string // the name by which the policy knows an invited host, empty for others; may be nil
 
-	// SayLeft tells the members that this host has left, see mirrors.Set. It may be nil.
+	// SayLeft tells the members that this host has left, see mirrorset.Set. It may be nil.
 	SayLeft func(ctx context.Context)
 	// Unregister deletes the registrations of this host, or with false brings them back. It may be nil.
 	Unregister func(ctx context.Context, leaves bool) error

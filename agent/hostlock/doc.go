@@ -30,7 +30,7 @@
 //	this host has held the restart lock ...     ledger.Note
 //	it has run without the restart lock ...     ledger.Note
 //	its check fails (...), so its command ...   clearance.failed in sync/mirror; Mirror.lockWait in agent/mirrors writes the line
-//	it waits for a restart lock                 decision.withLock and lockGate.pass in agent/mirrors
+//	it waits for a restart lock                 decision.withLock in agent/mirrors/internal/gates, and lockGate.decision in agent/mirrors
 //
 // The trial of a services file has no User. It sends its requests, and reports its wait, in takeLocks in agent/services.
 //

@@ -12,7 +12,7 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// do carries out a command. What a confirmation grants must match mirrorset.grantedBy in package mirrorset.
+// do carries out a command. What a confirmation grants must match grantedBy in package mirrorset.
 func (one *Mirror) do(ctx context.Context, c *apiv1.MirrorCommand) (r *apiv1.MirrorResult, err error) {
 	r = &apiv1.MirrorResult{Id: c.GetId()}
 	switch {

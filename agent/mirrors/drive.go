@@ -7,7 +7,7 @@ import (
 )
 
 // drive has the gates of the mirror decide about its changes, until ctx or the carrier ends. It is the only loop that does so, in the agent
-// and in a service. agent/mirrors/internal/state/carrier.go has the path of the data.
+// and in a service. carrier.go in package state has the path of the data.
 func (one *Mirror) drive(ctx context.Context, c state.Carrier) {
 	lock := lockGate{one: one}
 	events := state.MirrorEvents{Change: one.Changed()}

@@ -14,8 +14,8 @@ import (
 )
 
 // A call to a mount that hangs cannot be cancelled, so only the goroutine of a mirror may make one. A mirror whose path hangs is left out
-// when a group is made, until mirrorset.Set.Retry finds that it answers. One that hangs at the end of its group is left behind. It keeps the lock of
-// its journal, so its successor begins only after it has ended.
+// by its agent until the path answers. One that hangs when it is to end is left behind. It keeps the lock of its
+// journal, so its successor begins only after it has ended.
 
 // hangCheck is how often a mirror that is to end looks whether it hangs.
 const hangCheck = time.Second

@@ -14,7 +14,7 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// This file has the side of a mirror whose change waits for a restart lock. agent/mirrors/internal/gates/lock.go has the steps, and the side of its gates.
+// This file has the side of a mirror whose change waits for a restart lock. lock.go in package gates has the steps, and the other side.
 
 // lockGate is the side of the mirror. One goroutine uses it.
 type lockGate struct {

@@ -108,7 +108,7 @@ type Setup struct {
 	OnConfirmed func(sums map[string][sha256.Size]byte) error
 	// SignOff has a service tell its agent to forget it whenever it is stopped, and not only when somebody at a terminal does that.
 	SignOff bool
-	// Poll is mirrorset.Options.Poll.
+	// Poll is for simulations, whose clock inotify would stop: the mirror looks for local changes so often instead.
 	Poll time.Duration
 	// WarnOnce is that of mirror.Options. Set it only for a mirror that runs once, and whose source is the agent of this host.
 	WarnOnce func(warning string)

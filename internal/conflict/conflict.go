@@ -5,7 +5,7 @@
 //   - The store notices a version that arrives below one of its own (crdtstore/conflicts.go).
 //   - A mirror in mode both notices a version that meets a local change which is not published yet. It also saves the losers of both
 //     kinds (sync/mirror/conflicts.go).
-//   - The agent hands conflicts to its mirrors, and reports those that they have saved (agent/mirrors/conflicts.go).
+//   - The agent hands conflicts to its mirrors, and reports those that they have saved (agent/mirrors/mirrorset/conflicts.go).
 //
 // A conflict stays open until it is reported, so a crash at any point only repeats a step. Nothing here blocks.
 package conflict

@@ -1,6 +1,7 @@
 // Package holdup has the reasons why a host is not done with a change. They travel as fields, and code decides only by those.
 // reason_words.go turns them into sentences, which may be reworded freely. To trace a line of `syncagent status`, find its words there,
-// and its kind in this file: each kind names the function that decides it.
+// and its kind in this file: each kind names the function that decides it. Gate, waveNetwork and decision are in
+// agent/mirrors/internal/gates.
 //
 // The package does no I/O. It imports none of ours, because the Go client links it.
 package holdup
@@ -43,15 +44,15 @@ const (
 	WaitStarting ReasonKind = "starting"
 	// WaitPaused lasts from `peers pause` to `peers resume`. Decided by waveNetwork.cannotAsk.
 	WaitPaused ReasonKind = "peers-paused"
-	// WaitInterrupted says that this host was paused or stopped while it asked the others. Decided by waveGate.look.
+	// WaitInterrupted says that this host was paused or stopped while it asked the others. Decided by Gate.look.
 	WaitInterrupted ReasonKind = "interrupted"
-	// WaitOtherMirror says that another mirror of this host waits with a part of the write. Decided by waveGate.withOtherGates.
+	// WaitOtherMirror says that another mirror of this host waits with a part of the write. Decided by Gate.withOtherGates.
 	WaitOtherMirror ReasonKind = "other-mirror"
-	// WaitOtherMirrorFailed says that such a mirror has refused its part. Decided by waveGate.noteClaims.
+	// WaitOtherMirrorFailed says that such a mirror has refused its part. Decided by Gate.noteClaims.
 	WaitOtherMirrorFailed ReasonKind = "other-mirror-failed"
 	// WaitOtherMirrorDown says that such a mirror had stopped its part, and no longer runs. Decided by the claims of the gates.
 	WaitOtherMirrorDown ReasonKind = "other-mirror-down"
-	// WaitLock says that the waves have let the change through. Decided by decision.withLock and lockGate.pass. The status replaces it with
+	// WaitLock says that the waves have let the change through. Decided by decision.withLock and lockGate.decision. The status replaces it with
 	// the lock's own reason.
 	WaitLock ReasonKind = "lock"
 	// WaitRollout says that a rollout has replaced a part of the change. Decided by Stepper.Held in sync/mirror/internal/step.

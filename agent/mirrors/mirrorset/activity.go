@@ -37,7 +37,7 @@ func (s *Set) AnswerActivity(asker record.PublicKey, q *apiv1.ActivityQuestion) 
 	return s.explain(q.GetPaths(), s.waves.ReadableForAsker(asker))
 }
 
-// maxLockText is the limit of each text in mirrors.Mirror.lockWait between hosts, in bytes. It has room for the commands that the text names.
+// maxLockText is the limit of each text about a restart lock between hosts, in bytes. It has room for the commands that the text names.
 const maxLockText = 1000
 
 // explain says what the mirrors do with some paths, to an asker that may read only certain ones.

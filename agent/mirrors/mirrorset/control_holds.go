@@ -17,7 +17,7 @@ func filesChangedBy(h state.Holds) (files int64) {
 	return files
 }
 
-// grantedBy returns the holds that a request ends: by mirrors.Mirror.do on this host, and by the markers for all hosts.
+// grantedBy returns the holds that a request ends: by the command Confirm on this host, and by the markers for all hosts.
 func grantedBy(h state.Holds, r *apiv1.ConfirmMirrorRequest) state.Holds {
 	neverAsks := !r.GetAsk() && !r.GetYes()
 	if !r.GetAllHosts() || (neverAsks && len(h) > 1) {

@@ -12,7 +12,7 @@ import (
 // This file connects a mirror with its two gates, at which changes wait until other hosts have run them (gate.go). The first gate
 // gets the mirror's change. The second one gets the values with a TTL that the mirror has set aside while that change is stopped.
 //
-// In each round, the gates do three things. agent/mirrors/internal/state/carrier.go has the whole path.
+// In each round, the gates do three things. carrier.go in package state has the whole path.
 //
 //  1. note tells them the state of the mirror.
 //  2. NewRound has each of them decide whether what waits may go live (decide.go).

@@ -9,11 +9,11 @@ import (
 
 // A mirror and its gates know nothing of each other. They meet in rounds, through the types in this file:
 //
-//	mirrors.Mirror.drive --- state ---> carrier ---> gates.Gate.Note, gates.Gate.NewRound
-//	mirrors.Mirror.drive <-- ruling --- carrier <--- gates.Round.Ruling
+//	mirrors.Mirror.drive --- Full ----> Carrier ---> gates.Gate.Note, gates.Gate.NewRound
+//	mirrors.Mirror.drive <-- Ruling --- Carrier <--- gates.Round.Ruling
 //
-// The gates always live in the agent. For a mirror that runs there too, the carrier is a gates.directCarrier. For a service it is a reporter,
-// whose other end is mirrorset.services.report.
+// The gates always live in the agent. For a mirror that runs there too, Gate.Carrier calls them directly. The carrier of a service sends
+// reports, which package mirrorset hands to the gates.
 
 // Carrier takes the states of one mirror to its gates, and brings their rulings back. One goroutine calls its methods in turn.
 type Carrier interface {
@@ -60,5 +60,5 @@ func (t GateTurn) WithoutLock(change []mirror.Planned) GateTurn {
 	return t
 }
 
-// WaitsForLock is the reason of a turn. mirrors.Mirror.lockWait has the details, which change without a new decision.
+// WaitsForLock is the reason of a turn. The status of the mirror has the details, which change without a new decision.
 var WaitsForLock = holdup.Reason{Kind: holdup.WaitLock}

@@ -15,8 +15,8 @@ type Changes struct {
 	Waiting    []mirror.Planned // for other hosts
 	Aside      []mirror.Planned // the same, behind a stopped change
 	Refused    []mirror.Planned
-	Unrendered []mirror.Planned // see mirrors.Mirror.unrendered
-	Good       LastGood
+	Unrendered []mirror.Planned // they stay out of the text until the template can be rendered again
+	Good       LastGood         // a mirror in the agent does not tell its gates
 }
 
 // LastGood is where the last good state of a mirror differs from the store, with the version that ran well in Had.
@@ -25,6 +25,7 @@ type LastGood struct {
 	Known  bool
 }
 
+// PlannedPaths returns the paths of a change.
 func PlannedPaths(change []mirror.Planned) (paths []string) {
 	for _, p := range change {
 		paths = append(paths, p.Path)
@@ -32,6 +33,7 @@ func PlannedPaths(change []mirror.Planned) (paths []string) {
 	return paths
 }
 
+// SortNewestFirst sorts a change by version, and the paths of one write by name.
 func SortNewestFirst(change []mirror.Planned) {
 	slices.SortFunc(change, func(a, b mirror.Planned) int {
 		return cmp.Or(b.Version.Compare(a.Version), strings.Compare(a.Path, b.Path))

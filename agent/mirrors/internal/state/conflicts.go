@@ -11,6 +11,7 @@ import (
 // maxConflictText bounds the names that a mirror adds to a conflict, in bytes.
 const maxConflictText = 8 << 10
 
+// ConflictMessages returns conflicts as a part of a message.
 func ConflictMessages(list []conflict.Conflict) (messages []*apiv1.Conflict) {
 	for _, c := range list {
 		messages = append(messages, &apiv1.Conflict{

@@ -15,7 +15,7 @@ type File struct {
 	mirror.Progress
 	Mirrored bool // false: the mirror has no file for the path, and nothing else is set
 
-	// InOldText is the version in the file of a template that lacks the latest text, as live returns it; empty: not known.
+	// InOldText is the version in the file of a template that lacks the latest text, as Live returns it; empty: not known.
 	InOldText string
 	// Unanswered says that a service has yet to answer. The file counts as missing until then.
 	Unanswered bool

@@ -20,13 +20,15 @@ func (h *Holds) Add(kind apiv1.MirrorHold_Kind, paths []string) {
 	}
 }
 
-// Only returns the holds of some kinds, and without returns the others.
+// Only returns the holds of some kinds.
 func (h Holds) Only(kinds ...apiv1.MirrorHold_Kind) Holds {
 	return slices.DeleteFunc(slices.Clone(h), func(one *apiv1.MirrorHold) bool { return !slices.Contains(kinds, one.GetKind()) })
 }
 
+// Without returns the holds of all other kinds.
 func (h Holds) Without(kinds ...apiv1.MirrorHold_Kind) Holds {
 	return slices.DeleteFunc(slices.Clone(h), func(one *apiv1.MirrorHold) bool { return slices.Contains(kinds, one.GetKind()) })
 }
 
+// Has reports whether there is a hold of one of some kinds.
 func (h Holds) Has(kinds ...apiv1.MirrorHold_Kind) bool { return len(h.Only(kinds...)) > 0 }

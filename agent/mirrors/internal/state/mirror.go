@@ -38,22 +38,22 @@ type Mirror struct {
 	CommandsTake time.Duration // at most, for one change, by their settings; 0: not known
 	Changed      time.Time     // when it last changed a file; zero: not since it started
 
-	Paces []wave.Pace // of the change that waits in a service; see mirrors.Setup.Paces
+	Paces []wave.Pace // of the change that waits in a service; see Setup.Paces in package mirrors
 
 	// The list of the host adds these.
 	Key              string    // see Outline.Key
 	Include, Exclude []string  // its patterns
 	Uses             []string  // the paths and prefixes that its template reads
-	Value            string    // see source
-	Guarded          bool      // see mirrors.Mirror.guarded; a service does not say
+	Value            string    // the path of its only value, if it is a service; see Source
+	Guarded          bool      // a change can wait or be refused; a service does not say
 	Gated            bool      // its changes wait for other hosts
-	Rounds           int       // with gated: how many steps its waves have in this network
+	Rounds           int       // with Gated: how many steps its waves have in this network
 	Gone             time.Time // since when its service does not run; zero: it runs
-	Expected         bool      // with gone: see mirrorset.service.mayStillReport
-	StoppedForTrial  bool      // with expected: see mirrorset.service.isStoppedForTrial
+	Expected         bool      // with Gone: see Outline.Expected
+	StoppedForTrial  bool      // with Expected: a trial of the services file has stopped it
 }
 
-// Full is a state with the changes of the same moment. Reading these may wait for the disk, so most callers do without them.
+// Full is a Mirror with the changes of the same moment. Reading these may wait for the disk, so most callers do without them.
 type Full struct {
 	Mirror
 	Changes
@@ -65,6 +65,7 @@ func (s *Mirror) Runs() bool {
 	return !slices.Contains([]mirror.State{mirror.StateHalted, mirror.StateFailing, Paused, Gone}, s.Word())
 }
 
+// Word returns the state in its status, such as ok or held.
 func (s *Mirror) Word() mirror.State { return mirror.State(s.Status.GetState()) }
 
 // FailsInPlace reports whether a command has failed with the files that the mirror has.

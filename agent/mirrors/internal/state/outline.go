@@ -24,7 +24,7 @@ type Outline struct {
 	Lock     string   // the prefix of its restart lock; empty: it has none
 	Rollouts bool     // its files take the steps of rollouts
 	Paused   bool
-	Stalled  bool // a Full might not come, because the disk does not answer
+	Stalled  bool // its disk does not answer, so reading a Full might not end
 
 	// Service says that it runs in a process of its own. Only then can the other fields be set.
 	Service       bool
@@ -34,6 +34,7 @@ type Outline struct {
 	FollowsGroups bool      // it is the follower of the services of groups, and runs or is about to
 }
 
+// IsTemplate reports whether the mirror renders a template.
 func (o *Outline) IsTemplate() bool { return o.Mode == api.ModeTemplate }
 
 // Scope is Mirror.Scope.
@@ -47,7 +48,7 @@ func (o *Outline) Shown() []string {
 	return []string{o.Prefix}
 }
 
-// Reads is shown without the neighbours of a single value.
+// Reads is Shown without the neighbours of a single value.
 func (o *Outline) Reads() []string {
 	if o.IsTemplate() {
 		return o.Uses
@@ -66,6 +67,7 @@ type StopPoint struct {
 	Refused     bool      `json:"refused,omitempty"`
 }
 
+// Message returns what other hosts learn of the values below a prefix.
 func (end StopPoint) Message(prefix string) *apiv1.StoppedMirror {
 	return &apiv1.StoppedMirror{Prefix: prefix, Since: timestamppb.New(end.Time), FilesBehind: end.FilesBehind, Refused: end.Refused}
 }

@@ -12,6 +12,7 @@ type Stored struct {
 	Deleted bool
 }
 
+// StoredAt returns what the store shows at some paths. It leaves out invalid ones.
 func StoredAt(store staging.Store, paths []string) (map[string]Stored, error) {
 	snap, err := store.Files().Snapshot()
 	if err != nil {

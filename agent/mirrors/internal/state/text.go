@@ -18,7 +18,8 @@ func LineOf(text string, limit int) string {
 // maxWaveText is the most bytes of a reason, or of a command's output, that pass between hosts.
 const maxWaveText = 300
 
+// EndOfOutput is OneLine for the end of what a command has printed.
 func EndOfOutput(text string) string { return OneLine(text[max(0, len(text)-maxWaveText):]) }
 
-// StaysEmpty ends the error of running.
+// StaysEmpty ends the error for a new directory that must not be filled yet.
 const StaysEmpty = "; the directory stays empty until that is repaired or confirmed"

@@ -175,6 +175,7 @@ func WaitingValues(change []mirror.Planned) (list []*apiv1.WaitingValue) {
 	return list
 }
 
+// FailureKindOf reads the kind of a failure in a message.
 func FailureKindOf(number uint32) progress.FailureKind {
 	return progress.FailureKind(min(number, math.MaxUint8))
 }
