@@ -24,7 +24,7 @@ func TestG14_UnrelatedWritesTakeABadFileToOneMoreHostAtMost(t *testing.T) {
 		w.settle(map[string]string{"extra": "3"})
 		w.wantBadOn(2)
 		for _, h := range w.started() {
-			w.wantStatus(h, good, "put a stopped file again")
+			w.wantStatus(h, good, "write one of its files again")
 		}
 		w.settle(map[string]string{"site": "better"})
 		w.wantCurrent(w.started()...)
