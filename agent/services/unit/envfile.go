@@ -97,6 +97,18 @@ func (s *Service) needsEnvFile(ctx context.Context) error {
 	return nil
 }
 
+// withoutUnstated removes the differences to an entry that a .env file cannot state: whether its target is a file or a directory, and
+// debounce beside rollback.
+func (s *Service) withoutUnstated(all []spec.Difference, want spec.Entry) []spec.Difference {
+	sameTarget := s.To == Of(s.Name, want).To
+	rollsBack := slices.ContainsFunc(spec.Settings(want), func(setting spec.Setting) bool {
+		return setting.Key == "rollback" && setting.Text() != ""
+	})
+	return slices.DeleteFunc(all, func(d spec.Difference) bool {
+		return (sameTarget && (d.Key == "dir" || d.Key == "file")) || (rollsBack && d.Key == "debounce")
+	})
+}
+
 // variableOf returns the name of the variable that sets a flag of the service's command.
 func (s *Service) variableOf(flag string) string {
 	return strings.ToUpper(strings.ReplaceAll("syncagent_"+s.Kind+"_"+flag, "-", "_"))

@@ -187,6 +187,29 @@ func TestOwnCopyOfTheUnitKeepsItsSettings(t *testing.T) {
 	}
 }
 
+// Release 0.10.0 writes such files for a unit that needs one. If they counted as outdated, the host would refuse every services file.
+func TestFileHasTheSettingsThatItCannotState(t *testing.T) {
+	const rollsBack = "SYNCAGENT_MIRROR_ON_CHANGE=x\nSYNCAGENT_MIRROR_ROLLBACK=true\n"
+	for _, c := range []struct {
+		variables, settings string
+		want                bool
+	}{
+		{rollsBack, "dir: /srv/a, on_change: x, rollback: true, debounce: 1s", true},
+		{rollsBack, "dir: /srv/a, on_change: y, rollback: true, debounce: 1s", false},
+		{"", "dir: /srv/a, debounce: 1s", false},
+		{"", "file: /srv/a", true},
+		{"", "file: /etc/a", false},
+	} {
+		newHost(t)
+		write(t, web.envFile(), "PREFIX=/a\nDIR=/srv/a\n"+c.variables)
+		settings, err := config.ParseService("", []byte("mirrors: [{prefix: /a, "+c.settings+"}]"))
+		must(t, err)
+		if got := web.Has(settings); got != c.want {
+			t.Errorf("%q has %q: got %t", c.variables, c.settings, got)
+		}
+	}
+}
+
 func TestDropInThatReadsTheFileKeepsIt(t *testing.T) {
 	const start = "ExecStart={ path=/usr/bin/syncagent ; argv[]=/usr/bin/syncagent mirror "
 	const packaged = start + "${PREFIX} ${DIR} --socket /s ; ignore_errors=no }\n"

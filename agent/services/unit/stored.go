@@ -133,7 +133,11 @@ func (s *Service) Has(want config.Service) bool {
 	if err != nil || now.Fault != nil || now.OfGroup != s.OfGroup {
 		return false
 	}
-	return now.Settings.StateDir == want.StateDir && now.Settings.SignOff == want.SignOff && len(spec.Diff(now.Settings.Entry, want.Entry)) == 0
+	differences := spec.Diff(now.Settings.Entry, want.Entry)
+	if s.File() == s.envFile() {
+		differences = now.withoutUnstated(differences, want.Entry)
+	}
+	return now.Settings.StateDir == want.StateDir && now.Settings.SignOff == want.SignOff && len(differences) == 0
 }
 
 // Check returns an error unless the service would read these settings from its file.
