@@ -1647,6 +1647,10 @@ type WriteResponse struct {
 	Hlc     string `protobuf:"bytes,2,opt,name=hlc,proto3" json:"hlc,omitempty"`
 	// Number of paths written.
 	Paths int64 `protobuf:"varint,3,opt,name=paths,proto3" json:"paths,omitempty"`
+	// Never set: such a put fails with the code mode_unknown.
+	//
+	// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+	ModeUnknown []string `protobuf:"bytes,4,rep,name=mode_unknown,json=modeUnknown,proto3" json:"mode_unknown,omitempty"`
 	// The puts whose path no host may read. Their values stay on this host alone.
 	NoReader []string `protobuf:"bytes,5,rep,name=no_reader,json=noReader,proto3" json:"no_reader,omitempty"`
 	// This agent is new and has not finished its first sync. The write replaces values that it has not seen, and the present
@@ -1705,6 +1709,14 @@ func (x *WriteResponse) GetPaths() int64 {
 		return x.Paths
 	}
 	return 0
+}
+
+// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+func (x *WriteResponse) GetModeUnknown() []string {
+	if x != nil {
+		return x.ModeUnknown
+	}
+	return nil
 }
 
 func (x *WriteResponse) GetNoReader() []string {
@@ -6824,6 +6836,12 @@ type ResetClockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By how much agent time was set back; 0: it was not ahead.
 	BackS float64 `protobuf:"fixed64,1,opt,name=back_s,json=backS,proto3" json:"back_s,omitempty"`
+	// These two are never set.
+	//
+	// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+	Hidden []string `protobuf:"bytes,2,rep,name=hidden,proto3" json:"hidden,omitempty"`
+	// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+	Until *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
 	// Paths, up to 100, whose writes lay in the future and are withdrawn.
 	Withdrawn     []string `protobuf:"bytes,4,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6865,6 +6883,22 @@ func (x *ResetClockResponse) GetBackS() float64 {
 		return x.BackS
 	}
 	return 0
+}
+
+// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+func (x *ResetClockResponse) GetHidden() []string {
+	if x != nil {
+		return x.Hidden
+	}
+	return nil
+}
+
+// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+func (x *ResetClockResponse) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
 }
 
 func (x *ResetClockResponse) GetWithdrawn() []string {
@@ -13288,6 +13322,10 @@ type WaveAnswer struct {
 	Queued  bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
 	// The host that keeps the change waiting there. To a WaveQuestion with prefixes: FillAnswer.stopped_by.
 	Obstacle *WaveObstacle `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// Never set. MirrorActivity has what the refusing command printed.
+	//
+	// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+	Output string `protobuf:"bytes,9,opt,name=output,proto3" json:"output,omitempty"`
 	// Only for 0.10.0: FillAnswer.behind.
 	Behind []*WaitingValue `protobuf:"bytes,10,rep,name=behind,proto3" json:"behind,omitempty"`
 	// Of a refusal, as progress.FailureKind.
@@ -13397,6 +13435,14 @@ func (x *WaveAnswer) GetObstacle() *WaveObstacle {
 		return x.Obstacle
 	}
 	return nil
+}
+
+// Deprecated: Marked as deprecated in agent/api/v1/syncagent.proto.
+func (x *WaveAnswer) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
 }
 
 func (x *WaveAnswer) GetBehind() []*WaitingValue {
@@ -16603,14 +16649,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06delete\x18\x02 \x01(\v2\x1b.syncagent.v1.DeleteRequestH\x00R\x06deleteB\x04\n" +
 	"\x02op\"2\n" +
 	"\fBatchRequest\x12\"\n" +
-	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\x93\x01\n" +
+	"\x03ops\x18\x01 \x03(\v2\x10.syncagent.v1.OpR\x03ops\"\xb4\x01\n" +
 	"\rWriteResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x10\n" +
 	"\x03hlc\x18\x02 \x01(\tR\x03hlc\x12\x14\n" +
-	"\x05paths\x18\x03 \x01(\x03R\x05paths\x12\x1b\n" +
+	"\x05paths\x18\x03 \x01(\x03R\x05paths\x12%\n" +
+	"\fmode_unknown\x18\x04 \x03(\tB\x02\x18\x01R\vmodeUnknown\x12\x1b\n" +
 	"\tno_reader\x18\x05 \x03(\tR\bnoReader\x12\x1d\n" +
 	"\n" +
-	"not_synced\x18\x06 \x01(\bR\tnotSyncedJ\x04\b\x04\x10\x05\"A\n" +
+	"not_synced\x18\x06 \x01(\bR\tnotSynced\"A\n" +
 	"\vManyRequest\x122\n" +
 	"\x06writes\x18\x01 \x03(\v2\x1a.syncagent.v1.BatchRequestR\x06writes\"C\n" +
 	"\fManyResponse\x123\n" +
@@ -17100,10 +17147,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x0e\n" +
 	"\fScrubRequest\"\x0f\n" +
 	"\rScrubResponse\"\x13\n" +
-	"\x11ResetClockRequest\"U\n" +
+	"\x11ResetClockRequest\"\x9b\x01\n" +
 	"\x12ResetClockResponse\x12\x15\n" +
-	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x1c\n" +
-	"\twithdrawn\x18\x04 \x03(\tR\twithdrawnJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\x0f\n" +
+	"\x06back_s\x18\x01 \x01(\x01R\x05backS\x12\x1a\n" +
+	"\x06hidden\x18\x02 \x03(\tB\x02\x18\x01R\x06hidden\x124\n" +
+	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x02\x18\x01R\x05until\x12\x1c\n" +
+	"\twithdrawn\x18\x04 \x03(\tR\twithdrawn\"\x0f\n" +
 	"\rBackupRequest\"\x97\x03\n" +
 	"\x0eBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1f\n" +
@@ -17612,7 +17661,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\tR\x04last\"?\n" +
 	"\rDeletesAnswer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06states\x18\x02 \x01(\fR\x06states\"\xa8\x06\n" +
+	"\x06states\x18\x02 \x01(\fR\x06states\"\xbe\x06\n" +
 	"\n" +
 	"WaveAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.WaveAnswer.KindR\x04kind\x12\x18\n" +
@@ -17622,7 +17671,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06for_ms\x18\x05 \x01(\x03R\x05forMs\x12\x14\n" +
 	"\x05hosts\x18\x06 \x01(\rR\x05hosts\x12\x16\n" +
 	"\x06queued\x18\a \x01(\bR\x06queued\x126\n" +
-	"\bobstacle\x18\b \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x122\n" +
+	"\bobstacle\x18\b \x01(\v2\x1a.syncagent.v1.WaveObstacleR\bobstacle\x12\x1a\n" +
+	"\x06output\x18\t \x01(\tB\x02\x18\x01R\x06output\x122\n" +
 	"\x06behind\x18\n" +
 	" \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06behind\x12\x18\n" +
 	"\agrounds\x18\v \x01(\rR\agrounds\x12\x1b\n" +
@@ -17646,8 +17696,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tKIND_WELL\x10\x03\x12\x10\n" +
 	"\fKIND_REFUSED\x10\x04\x12\x0e\n" +
 	"\n" +
-	"KIND_APART\x10\x05J\x04\b\t\x10\n" +
-	"\"\xd3\x01\n" +
+	"KIND_APART\x10\x05\"\xd3\x01\n" +
 	"\fWaveObstacle\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\fR\x04host\x12\x1b\n" +
 	"\tsilent_ms\x18\x02 \x01(\x03R\bsilentMs\x12\x18\n" +
@@ -18298,271 +18347,272 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	12,  // 59: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	78,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
 	214, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	94,  // 62: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	97,  // 63: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	95,  // 64: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	96,  // 65: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	102, // 66: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	97,  // 67: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	213, // 68: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	111, // 69: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	110, // 70: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	106, // 71: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	107, // 72: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	108, // 73: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	109, // 74: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	109, // 75: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	105, // 76: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	110, // 77: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	18,  // 78: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	18,  // 79: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	113, // 80: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
-	112, // 81: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	214, // 82: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	213, // 83: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	124, // 84: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	18,  // 85: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	128, // 86: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 87: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 88: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	19,  // 89: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	44,  // 90: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	130, // 91: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	18,  // 92: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	214, // 93: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	135, // 94: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 95: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	136, // 96: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 97: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	213, // 98: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	64,  // 99: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	204, // 100: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	176, // 101: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	175, // 102: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	138, // 103: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	209, // 104: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	173, // 105: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	137, // 106: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	43,  // 107: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	34,  // 108: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
-	213, // 109: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	141, // 110: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
-	142, // 111: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
-	144, // 112: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
-	146, // 113: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
-	148, // 114: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
-	174, // 115: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 116: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	149, // 117: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
-	151, // 118: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
-	152, // 119: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
-	153, // 120: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
-	154, // 121: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
-	13,  // 122: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
-	176, // 123: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
-	143, // 124: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
-	145, // 125: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
-	147, // 126: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
-	35,  // 127: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
-	175, // 128: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
-	173, // 129: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
-	150, // 130: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
-	192, // 131: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
-	156, // 132: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	192, // 133: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
-	176, // 134: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
-	14,  // 135: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
-	192, // 136: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	35,  // 137: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 138: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
-	37,  // 139: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	43,  // 140: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
-	192, // 141: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
-	192, // 142: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	174, // 143: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 144: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	156, // 145: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	192, // 146: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	158, // 147: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	159, // 148: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	177, // 149: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	34,  // 150: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
-	160, // 151: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	163, // 152: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	18,  // 153: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	172, // 154: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	170, // 155: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	171, // 156: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	210, // 157: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	15,  // 158: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	177, // 159: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	192, // 160: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	160, // 161: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	157, // 162: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	37,  // 163: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	35,  // 164: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 165: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
-	66,  // 166: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	68,  // 167: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	201, // 168: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	199, // 169: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	192, // 170: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	192, // 171: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	184, // 172: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	192, // 173: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	181, // 174: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	180, // 175: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	179, // 176: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	211, // 177: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	212, // 178: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	183, // 179: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	67,  // 180: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	67,  // 181: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	192, // 182: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	192, // 183: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	182, // 184: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	191, // 185: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	188, // 186: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	185, // 187: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	16,  // 188: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	186, // 189: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	192, // 190: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	34,  // 191: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
-	190, // 192: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	190, // 193: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	190, // 194: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	192, // 195: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	34,  // 196: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
-	200, // 197: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	195, // 198: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	193, // 199: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	192, // 200: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	191, // 201: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	189, // 202: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	193, // 203: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	192, // 204: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	187, // 205: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	75,  // 206: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	196, // 207: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	192, // 208: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	78,  // 209: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	76,  // 210: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	125, // 211: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	198, // 212: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	197, // 213: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	67,  // 214: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	67,  // 215: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	34,  // 216: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
-	204, // 217: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	213, // 218: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	18,  // 219: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	213, // 220: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	213, // 221: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	215, // 222: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	17,  // 223: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	19,  // 224: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	46,  // 225: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	48,  // 226: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	51,  // 227: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	20,  // 228: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	22,  // 229: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	53,  // 230: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	27,  // 231: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	31,  // 232: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	40,  // 233: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	41,  // 234: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	44,  // 235: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	129, // 236: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	131, // 237: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	38,  // 238: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	29,  // 239: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	56,  // 240: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	69,  // 241: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	71,  // 242: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	73,  // 243: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	80,  // 244: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	84,  // 245: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	77,  // 246: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	126, // 247: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	86,  // 248: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	88,  // 249: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	90,  // 250: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	75,  // 251: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	178, // 252: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	24,  // 253: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	59,  // 254: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	61,  // 255: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	133, // 256: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	202, // 257: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	114, // 258: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	116, // 259: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	118, // 260: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	120, // 261: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	121, // 262: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	82,  // 263: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	92,  // 264: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	98,  // 265: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	100, // 266: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	103, // 267: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	122, // 268: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	161, // 269: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	164, // 270: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	166, // 271: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	168, // 272: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	23,  // 273: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	47,  // 274: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	50,  // 275: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	52,  // 276: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	23,  // 277: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	23,  // 278: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	54,  // 279: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	28,  // 280: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	32,  // 281: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	23,  // 282: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	42,  // 283: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	23,  // 284: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	23,  // 285: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	132, // 286: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	39,  // 287: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	30,  // 288: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	57,  // 289: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	70,  // 290: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	72,  // 291: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	74,  // 292: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	81,  // 293: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	85,  // 294: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	79,  // 295: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	127, // 296: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	87,  // 297: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	89,  // 298: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	91,  // 299: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	76,  // 300: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	194, // 301: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	25,  // 302: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	60,  // 303: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	62,  // 304: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	134, // 305: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	203, // 306: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	115, // 307: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	117, // 308: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	119, // 309: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	115, // 310: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	115, // 311: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	83,  // 312: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	93,  // 313: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	99,  // 314: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	101, // 315: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	104, // 316: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	123, // 317: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	162, // 318: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	165, // 319: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	167, // 320: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	169, // 321: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	273, // [273:322] is the sub-list for method output_type
-	224, // [224:273] is the sub-list for method input_type
-	223, // [223:224] is the sub-list for extension type_name
-	222, // [222:223] is the sub-list for extension extendee
-	0,   // [0:222] is the sub-list for field type_name
+	213, // 62: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	94,  // 63: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	97,  // 64: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	95,  // 65: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	96,  // 66: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	102, // 67: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	97,  // 68: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	213, // 69: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	111, // 70: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	110, // 71: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	106, // 72: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	107, // 73: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	108, // 74: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	109, // 75: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	109, // 76: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	105, // 77: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	110, // 78: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	18,  // 79: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	18,  // 80: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	113, // 81: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	112, // 82: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	214, // 83: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	213, // 84: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	124, // 85: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	18,  // 86: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	128, // 87: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 88: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 89: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	19,  // 90: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	44,  // 91: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	130, // 92: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	18,  // 93: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	214, // 94: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	135, // 95: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 96: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	136, // 97: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 98: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	213, // 99: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	64,  // 100: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	204, // 101: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	176, // 102: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	175, // 103: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	138, // 104: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	209, // 105: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	173, // 106: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	137, // 107: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	43,  // 108: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	34,  // 109: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
+	213, // 110: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	141, // 111: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
+	142, // 112: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
+	144, // 113: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
+	146, // 114: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
+	148, // 115: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
+	174, // 116: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 117: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	149, // 118: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
+	151, // 119: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
+	152, // 120: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
+	153, // 121: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
+	154, // 122: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
+	13,  // 123: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
+	176, // 124: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
+	143, // 125: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
+	145, // 126: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
+	147, // 127: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
+	35,  // 128: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
+	175, // 129: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
+	173, // 130: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
+	150, // 131: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
+	192, // 132: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
+	156, // 133: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	192, // 134: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
+	176, // 135: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
+	14,  // 136: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
+	192, // 137: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	35,  // 138: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 139: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
+	37,  // 140: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	43,  // 141: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
+	192, // 142: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
+	192, // 143: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	174, // 144: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 145: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	156, // 146: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	192, // 147: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	158, // 148: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	159, // 149: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	177, // 150: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	34,  // 151: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
+	160, // 152: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	163, // 153: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	18,  // 154: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	172, // 155: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	170, // 156: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	171, // 157: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	210, // 158: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	15,  // 159: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	177, // 160: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	192, // 161: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	160, // 162: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	157, // 163: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	37,  // 164: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	35,  // 165: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 166: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
+	66,  // 167: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	68,  // 168: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	201, // 169: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	199, // 170: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	192, // 171: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	192, // 172: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	184, // 173: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	192, // 174: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	181, // 175: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	180, // 176: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	179, // 177: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	211, // 178: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	212, // 179: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	183, // 180: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	67,  // 181: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	67,  // 182: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	192, // 183: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	192, // 184: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	182, // 185: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	191, // 186: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	188, // 187: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	185, // 188: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	16,  // 189: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	186, // 190: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	192, // 191: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	34,  // 192: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
+	190, // 193: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	190, // 194: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	190, // 195: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	192, // 196: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	34,  // 197: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
+	200, // 198: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	195, // 199: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	193, // 200: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	192, // 201: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	191, // 202: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	189, // 203: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	193, // 204: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	192, // 205: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	187, // 206: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	75,  // 207: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	196, // 208: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	192, // 209: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	78,  // 210: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	76,  // 211: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	125, // 212: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	198, // 213: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	197, // 214: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	67,  // 215: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	67,  // 216: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	34,  // 217: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
+	204, // 218: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	213, // 219: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	18,  // 220: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	213, // 221: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	213, // 222: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	215, // 223: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	17,  // 224: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	19,  // 225: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	46,  // 226: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	48,  // 227: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	51,  // 228: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	20,  // 229: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	22,  // 230: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	53,  // 231: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	27,  // 232: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	31,  // 233: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	40,  // 234: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	41,  // 235: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	44,  // 236: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	129, // 237: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	131, // 238: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	38,  // 239: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	29,  // 240: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	56,  // 241: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	69,  // 242: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	71,  // 243: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	73,  // 244: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	80,  // 245: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	84,  // 246: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	77,  // 247: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	126, // 248: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	86,  // 249: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	88,  // 250: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	90,  // 251: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	75,  // 252: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	178, // 253: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	24,  // 254: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	59,  // 255: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	61,  // 256: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	133, // 257: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	202, // 258: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	114, // 259: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	116, // 260: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	118, // 261: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	120, // 262: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	121, // 263: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	82,  // 264: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	92,  // 265: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	98,  // 266: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	100, // 267: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	103, // 268: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	122, // 269: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	161, // 270: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	164, // 271: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	166, // 272: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	168, // 273: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	23,  // 274: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	47,  // 275: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	50,  // 276: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	52,  // 277: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	23,  // 278: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	23,  // 279: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	54,  // 280: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	28,  // 281: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	32,  // 282: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	23,  // 283: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	42,  // 284: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	23,  // 285: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	23,  // 286: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	132, // 287: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	39,  // 288: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	30,  // 289: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	57,  // 290: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	70,  // 291: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	72,  // 292: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	74,  // 293: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	81,  // 294: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	85,  // 295: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	79,  // 296: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	127, // 297: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	87,  // 298: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	89,  // 299: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	91,  // 300: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	76,  // 301: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	194, // 302: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	25,  // 303: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	60,  // 304: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	62,  // 305: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	134, // 306: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	203, // 307: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	115, // 308: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	117, // 309: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	119, // 310: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	115, // 311: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	115, // 312: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	83,  // 313: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	93,  // 314: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	99,  // 315: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	101, // 316: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	104, // 317: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	123, // 318: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	162, // 319: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	165, // 320: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	167, // 321: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	169, // 322: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	274, // [274:323] is the sub-list for method output_type
+	225, // [225:274] is the sub-list for method input_type
+	224, // [224:225] is the sub-list for extension type_name
+	223, // [223:224] is the sub-list for extension extendee
+	0,   // [0:223] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
