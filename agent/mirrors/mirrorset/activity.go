@@ -26,7 +26,7 @@ func (s *Set) AskActivity(ctx context.Context, host record.PublicKey, of []progr
 	if activity := a.GetActivity(); activity != nil {
 		activity.Output = state.OneLine(activity.GetOutput())
 	}
-	return reasons.Of(a.GetReason()).Cleaned(func(text string) string { return state.LineOf(text, maxLockText) }), a.GetActivity()
+	return shortReason(a), a.GetActivity()
 }
 
 // AnswerActivity implements hostquestion.Mirrors.
@@ -34,11 +34,18 @@ func (s *Set) AnswerActivity(asker record.PublicKey, q *apiv1.ActivityQuestion) 
 	if len(q.GetPaths()) > state.MaxPaths {
 		return nil
 	}
-	return s.explain(q.GetPaths(), s.waves.ReadableForAsker(asker))
+	answer := s.explain(q.GetPaths(), s.waves.ReadableForAsker(asker))
+	answer.Reason = reasons.Message(shortReason(answer))
+	return answer
 }
 
 // maxLockText is the limit of each text about a restart lock between hosts, in bytes. It has room for the commands that the text names.
 const maxLockText = 1000
+
+// shortReason returns the reason of an answer with each of its texts as one valid line within that limit.
+func shortReason(a *apiv1.ActivityAnswer) holdup.Reason {
+	return reasons.Of(a.GetReason()).Cleaned(func(text string) string { return state.LineOf(text, maxLockText) })
+}
 
 // explain says what the mirrors do with some paths, to an asker that may read only certain ones.
 func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.ActivityAnswer {
