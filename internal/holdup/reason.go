@@ -35,7 +35,7 @@ const (
 	WaitStopped ReasonKind = "stopped"
 	// WaitLost says that the change may have taken down Host, and too many others. Decided by tally.tooManyLost in sync/wave.
 	WaitLost ReasonKind = "hosts-lost"
-	// WaitStoppedAside stands for WaitStopped or WaitLost of a value with a TTL that is tried on its own. Decided by Mirror.WithAside in
+	// WaitStoppedAside stands for WaitStopped or WaitLost of a value with a TTL that is tried on its own. Decided by Mirror.withAside in
 	// sync/mirror.
 	WaitStoppedAside ReasonKind = "value-stopped"
 
