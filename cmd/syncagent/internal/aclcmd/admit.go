@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
@@ -47,8 +48,8 @@ NAME is a member, or a host that "syncagent acl pending" lists. LINE is what "sy
 	cmd.Flags().BoolVar(&o.Replace, "replace", false, "retire the key that has this name, and give the name to the new key")
 	cmd.Flags().BoolVar(&o.Drop, "drop", false, "accept that values are lost with the replaced host, or replaced by versions that were void")
 	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.Flags().StringArrayVar(&o.Groups, "group", []string{policyedit.DefaultGroup}, "`@NAME` of a group to add the host to; can be repeated")
-	cmd.Flags().Lookup("group").DefValue = policyedit.DefaultGroup // without the brackets of a list
+	cmd.Flags().StringArrayVar(&o.Groups, "group", []string{policy.DefaultGroup}, "`@NAME` of a group to add the host to; can be repeated")
+	cmd.Flags().Lookup("group").DefValue = policy.DefaultGroup // without the brackets of a list
 	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
 	cmd.MarkFlagsMutuallyExclusive("all", "replace")
 	return cmd

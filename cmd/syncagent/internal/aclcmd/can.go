@@ -12,8 +12,8 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/internal/record"
 )
 
@@ -59,7 +59,7 @@ func runCan(ctx context.Context, env *cli.Env, args []string) error {
 	}
 	out := false
 	if !acl.IsSubject(who) {
-		key, err := policyedit.FindKey(now, who)
+		key, err := policy.FindKey(now, who)
 		if err != nil {
 			return err
 		}

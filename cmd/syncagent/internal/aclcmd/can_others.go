@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"syncagent/acl"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 )
@@ -70,7 +70,7 @@ func namesThatMayNotRead(now *cli.Policy, prefix string) map[string][]string {
 
 // invitedReaders describes the open invitations whose new hosts could read a prefix, or a part of it.
 func invitedReaders(now *cli.Policy, prefix string) (lines []string) {
-	for _, i := range policyedit.OpenInvitations(now.All) {
+	for _, i := range policy.OpenInvitations(now.All) {
 		rules := slices.DeleteFunc(slices.Clone(now.File.Rules), func(r acl.Rule) bool {
 			return r.Op&acl.Read == 0 || (r.Subject != i.Group && r.Subject != "*")
 		})

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/policyedit"
 )
 
 // Log returns the command `syncagent acl log`.
@@ -68,8 +68,8 @@ func explainForks(env *cli.Env, r *apiv1.LogResponse) error {
 	if !slices.ContainsFunc(r.GetTexts(), (*apiv1.PolicyText).GetUnmerged) {
 		return nil
 	}
-	log, err := policyedit.ParseLog(r)
-	at := slices.IndexFunc(log, func(t policyedit.LoggedText) bool { return t.InForce })
+	log, err := policy.ParseLog(r)
+	at := slices.IndexFunc(log, func(t policy.LoggedText) bool { return t.InForce })
 	if err != nil || at < 0 {
 		return err
 	}
@@ -77,11 +77,11 @@ func explainForks(env *cli.Env, r *apiv1.LogResponse) error {
 		if !t.Unmerged {
 			continue
 		}
-		name := policyedit.NameOf(t.Signed)
+		name := policy.NameOf(t.Signed)
 		if t.Untrusted {
 			name += ", which may be a thief's"
 		}
-		if missing := policyedit.MissingChanges(log[at].File, log[at].Signed, t.Signed, log); len(missing) > 0 {
+		if missing := policy.MissingChanges(log[at].File, log[at].Signed, t.Signed, log); len(missing) > 0 {
 			env.Warn("%s", cli.Listed("the policy in force lacks changes of "+name, missing))
 		}
 	}

@@ -2,10 +2,7 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
-	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/inforce"
 	"syncagent/internal/text/printable"
@@ -29,15 +26,8 @@ func (env *Env) ShowPolicy(ctx context.Context, r *apiv1.ShowRequest) (*apiv1.Sh
 	return Ask(ctx, env, env.Agent().Policy.Show, r)
 }
 
-// NeedsRead adds the missing rule to the error of a preview that may not read what it compares. Any other error stays as it is.
-func NeedsRead(err error, prefix string) error {
-	if api.CodeOf(err) != api.CodeDenied {
-		return err
-	}
-	e := api.ErrorOf(err)
-	rule := fmt.Sprintf("a preview needs the rule `NAME %s read`, for the caller and for the host of its agent", prefix)
-	return e.WithHint("%s", strings.TrimSpace(rule+"\n"+e.Hint))
-}
+// NeedsRead adds the missing rule to the error of a preview that may not read what it compares.
+func NeedsRead(err error, prefix string) error { return inforce.NeedsRead(err, prefix) }
 
 // Listed returns a message with lines of a policy, or names of hosts, below it.
 func Listed(what string, lines []string) string { return printable.Listed(what, lines) }

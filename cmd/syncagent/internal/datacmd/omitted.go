@@ -11,8 +11,8 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/backup"
 	"syncagent/agent/config"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/internal/record"
 )
 
@@ -99,10 +99,10 @@ func whoKeeps(cfg config.Config, b *backup.Backup, self record.PublicKey, droppe
 	readsAll := func(p *acl.Policy, host record.PublicKey) bool {
 		return !slices.ContainsFunc(dropped, func(o backup.Omission) bool { return !p.MayReadPath(host, o.Path) })
 	}
-	policy := acl.Compile(network, inForce, texts)
+	compiled := acl.Compile(network, inForce, texts)
 	var groups, hosts []string
 	for _, g := range inForce.File.Groups {
-		if policy.Member(self) || slices.Contains(groups, g.Name) || len(groups) == droppedNamed {
+		if compiled.Member(self) || slices.Contains(groups, g.Name) || len(groups) == droppedNamed {
 			continue // --group is only for a host that the restore admits
 		}
 		joined, err := withMember(inForce, restoredHost(cfg, inForce.File, self), g.Name)
@@ -110,9 +110,9 @@ func whoKeeps(cfg config.Config, b *backup.Backup, self record.PublicKey, droppe
 			groups = append(groups, g.Name)
 		}
 	}
-	for _, member := range policy.Members() {
-		if member != self && len(hosts) < droppedNamed && readsAll(policy, member) {
-			hosts = append(hosts, policy.Alias(member))
+	for _, member := range compiled.Members() {
+		if member != self && len(hosts) < droppedNamed && readsAll(compiled, member) {
+			hosts = append(hosts, compiled.Alias(member))
 		}
 	}
 	if len(groups) > 0 {
@@ -126,10 +126,10 @@ func whoKeeps(cfg config.Config, b *backup.Backup, self record.PublicKey, droppe
 }
 
 // withMember returns a policy with one more host in a group.
-func withMember(policy *acl.Signed, host acl.Identity, group string) (*acl.File, error) {
-	text, err := acl.Admit(policy.Text, host.String(), group)
+func withMember(signed *acl.Signed, host acl.Identity, group string) (*acl.File, error) {
+	text, err := acl.Admit(signed.Text, host.String(), group)
 	if err == nil {
-		text, err = policyedit.AsMember(text, host)
+		text, err = policy.AsMember(text, host)
 	}
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/backup"
 	"syncagent/agent/config"
 	"syncagent/agent/keys"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
@@ -150,7 +151,8 @@ func warnOfOtherAdmin(env *cli.Env, network *signing.Network, adminKey string) {
 }
 
 func admitted(env *cli.Env, now *acl.Signed, host acl.Identity, group string) ([]byte, error) {
-	text, err := policyedit.AdmitText(env, now, host, group)
+	text, findings, err := policy.AdmitText(now, host, group)
+	policyedit.Show(env, findings...)
 	if err == nil && text == nil {
 		err = api.Errorf(api.CodeDenied, "the backup's policy names this host, but does not let it replicate").
 			WithHint("add it to a group with the peer operation: --group @NAME")

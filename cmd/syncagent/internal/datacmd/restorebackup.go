@@ -18,9 +18,9 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/backup"
 	"syncagent/agent/keys"
+	"syncagent/agent/policy"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
@@ -51,7 +51,7 @@ the loss of all hosts: if one is left, a new host gets everything from it.`,
 	cmd.Flags().StringVar(&o.identity, "identity", "", "decrypt with the age identity in `FILE`")
 	cmd.Flags().StringVar(&o.adminKey, "admin-key", "", "admit this host, or sign a new token, with the key in `FILE`")
 	cmd.Flags().BoolVar(&o.newAdmin, "new-admin", false, "the backup is older than the admin key: trust that key alone, and sign the backup's policy with it")
-	cmd.Flags().StringVar(&o.group, "group", policyedit.DefaultGroup, "`@NAME` of the group to add this host to")
+	cmd.Flags().StringVar(&o.group, "group", policy.DefaultGroup, "`@NAME` of the group to add this host to")
 	cmd.Flags().BoolVar(&o.drop, "drop", false, "restore even if this host does not keep all values of the backup")
 	cmd.Flags().BoolVar(&o.partial, "partial", false, "accept a backup that does not cover all values")
 	cmd.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only verify the backup and print what it contains")

@@ -19,6 +19,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/config"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/record"
@@ -178,7 +179,7 @@ func (o *fleetOptions) readPolicy(env *cli.Env) (text []byte, file *acl.File, er
 			return nil, nil, err
 		}
 	}
-	file, err = signing.CheckPolicy(o.policy, text)
+	file, err = policy.Check(o.policy, text)
 	if err == nil && file.Network != (record.NetworkID{}) {
 		err = cli.Usagef("%s is the policy of network %s", o.policy, file.Network).WithHint("init makes a new network: remove the network line")
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/acl"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
@@ -13,7 +14,6 @@ const (
 	admitWait  = 10 * time.Second // a host is listed, and says its name, some seconds after its start
 	admitRetry = 300 * time.Millisecond
 
-	identitiesHint   = "`syncagent acl show` lists the identities"
 	identityLineHint = "give the line that `syncagent join` printed there: syncagent acl admit 'identity NAME PEERID'"
 )
 
@@ -38,60 +38,9 @@ func Admit(ctx context.Context, env *cli.Env, args []string, o AdmitOptions) err
 	if err != nil || len(hosts) == 0 {
 		return err
 	}
-	var last *change
-	err = editPolicy(ctx, env, o.AdminKey, guardAdmission(env, hosts, o), func(p *change) (text []byte, err error) {
-		last = p
-		left := hosts
-		if o.Replace && !o.GroupGiven {
-			left, err = guardUnreplaced(ctx, env, p.now, hosts, o.fromIDNew)
-		}
-		if err != nil || len(left) == 0 {
-			return nil, err
-		}
-		text, err = admitText(env, p.now, left, o)
-		if text != nil {
-			_, err = checkDraft(ctx, env, "policy", text)
-		}
-		return text, err
-	})
-	if err == nil && o.Replace && last.signed != nil {
-		noteOldKeys(env, last, hosts)
-	}
+	edit := policy.Admit{Hosts: hosts, Groups: o.Groups, GroupGiven: o.GroupGiven, Replace: o.Replace, Drop: o.Drop, FromIDNew: o.fromIDNew}
+	_, err = run{consent: consent{yes: o.Yes}}.apply(ctx, env, o.AdminKey, edit)
 	return err
-}
-
-// noteOldKeys names the keys that a change has replaced. It gives the peer ID too, because a revocation frees the name for the next one.
-func noteOldKeys(env *cli.Env, p *change, hosts []acl.Identity) {
-	for _, id := range hosts {
-		if old, taken := p.now.All.KeyOf(id.Alias); taken && old != id.Key {
-			env.Note("the old key of %s is retired, and is now called %s (%s)", id.Alias, p.next.AliasOf(old), old)
-		}
-	}
-}
-
-// guardAdmission is guardLoss for the admissions that can change a value: a key that was known brings back what it wrote, and one that is
-// replaced loses its rights. A new key changes nothing, so the agent is spared a preview.
-func guardAdmission(env *cli.Env, hosts []acl.Identity, o AdmitOptions) func(context.Context, *change) error {
-	return func(ctx context.Context, p *change) error {
-		now := p.now.All
-		known := slices.ContainsFunc(hosts, func(id acl.Identity) bool { return now.HasKey(id.Key) })
-		if !o.Replace && !known {
-			return nil
-		}
-		offline, replacesRunning := offlineKeys(ctx, env), false
-		var gone []string
-		for _, id := range hosts {
-			switch old, taken := now.KeyOf(id.Alias); {
-			case !taken || old == id.Key:
-			case !offline(old):
-				replacesRunning = true
-			case p.now.Member(old):
-				noteUnsent(env, "the old "+id.Alias)
-				gone = append(gone, old.String())
-			}
-		}
-		return guardLoss(env, lossOptions{keep: o.Replace, drop: o.Drop, yes: o.Yes, admits: true, byRules: !known, wiped: !replacesRunning, gone: gone})(ctx, p)
-	}
 }
 
 // WaitingNames returns the names of the hosts that wait for admission, without those that are given already.

@@ -10,6 +10,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
@@ -69,18 +70,18 @@ func chooseLines(ctx context.Context, env *cli.Env, words []string, o AdmitOptio
 	if err != nil {
 		return nil, err
 	}
-	if o.Replace { // see guardUnreplaced
+	if o.Replace { // policy.Admit checks the keys that replace none
 		return hosts, inheritNames(ctx, env, hosts)
 	}
 	for _, id := range hosts {
 		if o.fromIDNew[id.Key.String()] && !o.GroupGiven {
-			return nil, errNoGroup(id.Alias)
+			return nil, policy.NoGroup(id.Alias)
 		}
 	}
 	// Without quotes, the shell drops the comment of `id new`, and all flags after it.
 	if len(words) > 1 && !o.GroupGiven && !o.Yes && env.Stdin.IsTerminal() {
 		env.Note("if you have typed --group after a #, the shell has dropped it: put the line in quotes")
-		return hosts, env.Confirm(false, "admit "+api.Counted(len(hosts), "key")+" to "+DefaultGroup)
+		return hosts, env.Confirm(false, "admit "+api.Counted(len(hosts), "key")+" to "+policy.DefaultGroup)
 	}
 	return hosts, nil
 }
@@ -103,7 +104,7 @@ func askCandidates(ctx context.Context, env *cli.Env, names []string, replace bo
 	if err != nil {
 		return c, err
 	}
-	offline := offlineKeys(ctx, env)
+	offline := policy.OfflineKeys(ctx, agent{env}, func(f policy.Finding) { Show(env, f) })
 	c.replaceable = func(key record.PublicKey) bool { return !r.reached[key.String()] && offline(key) }
 	c.successions, c.names, c.refusal = r.split(names)
 	return c, nil

@@ -50,13 +50,6 @@ func identityLines(env *cli.Env, words []string, fromIDNew map[string]bool) (hos
 	return hosts, nil
 }
 
-// errNoGroup returns the error for a key of `id new` that would get the default group. It may be a job's, and that group has the rights
-// of a host.
-func errNoGroup(name string) error {
-	return cli.Usagef("the line of `id new` does not say whether %s is a job or a host", name).
-		WithHint("add --group '' for a job that has only the rules of its name, or --group %s for a host", DefaultGroup)
-}
-
 // checkKeys refuses keys that were mistyped, as far as anybody can tell: a host may wait with the right one, and half of all numbers of
 // that length are no keys.
 func checkKeys(ctx context.Context, env *cli.Env, hosts []acl.Identity) error {

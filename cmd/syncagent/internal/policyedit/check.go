@@ -6,6 +6,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
 )
@@ -25,7 +26,7 @@ func CheckedPolicy(ctx context.Context, env *cli.Env, words []string) (name stri
 		return "", nil, err
 	}
 	name = "policy in force"
-	file, err = checkDraft(ctx, env, name, now.Text)
+	file, err = policy.CheckDraft(ctx, agent{env}, name, now.Text)
 	if bad := api.ErrorOf(err); bad != nil && bad.Code == api.CodeBadPolicy {
 		bad.Err = cli.ErrPolicyInForce
 		err = bad
@@ -37,17 +38,11 @@ func CheckedPolicy(ctx context.Context, env *cli.Env, words []string) (name stri
 func checkFile(ctx context.Context, env *cli.Env, name string, text []byte) (*acl.File, error) {
 	file, err := acl.Parse(acl.Unsigned(text))
 	if err != nil || len(file.Invitations()) == 0 || len(file.Tests)+len(file.Undefined()) == 0 {
-		return signing.CheckPolicy(name, text)
+		return policy.Check(name, text)
 	}
 	now, err := env.Policy(ctx)
 	if err == nil && slices.ContainsFunc(file.Invitations(), func(i acl.Invitation) bool { return now.File.HasKey(i.Key) }) {
-		p := &change{network: now.Network}
-		p.startFrom(now)
-		var completed []byte
-		completed, err = p.prepare(ctx, env, name, text)
-		if err == nil && len(p.shortened) > 0 { // as it was written, it would get warnings of unknown names
-			return acl.Parse(completed)
-		}
+		file, err = policy.CheckWithInvited(ctx, agent{env}, now, name, text)
 		if err == nil || api.CodeOf(err) == api.CodeBadPolicy {
 			return file, err
 		}
@@ -57,5 +52,5 @@ func checkFile(ctx context.Context, env *cli.Env, name string, text []byte) (*ac
 		why = cli.Classify(ctx, err).Message
 	}
 	env.Note("%s is tested without invited hosts: %s", name, why)
-	return signing.CheckPolicy(name, text)
+	return policy.Check(name, text)
 }

@@ -3,6 +3,7 @@ package policyedit
 import (
 	"context"
 
+	"syncagent/acl"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/signing"
@@ -26,19 +27,20 @@ func Edit(ctx context.Context, env *cli.Env, _ []string, o ApplyOptions) error {
 	if err != nil {
 		return err
 	}
+	stillOpened := func(now *acl.Signed) error {
+		if now == nil || now.Hash != opened.Hash {
+			return d.Outdated()
+		}
+		return nil
+	}
 	ctx, stop := d.Edit(ctx)
 	defer stop()
 	_, err = d.Save(ctx, func() error {
-		file, err := readFile(env, d.File)
+		file, err := o.readFile(env, d.File)
 		if err != nil {
 			return err
 		}
-		_, err = applyFile(ctx, env, file, o, func(p *change) error {
-			if p.now == nil || p.now.Hash != opened.Hash {
-				return d.Outdated()
-			}
-			return nil
-		})
+		_, err = o.applyFile(ctx, env, file, run{checkBase: stillOpened})
 		return err
 	})
 	return err

@@ -9,6 +9,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	"syncagent/agent/keys"
+	"syncagent/agent/policy"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
@@ -134,64 +135,10 @@ func lastGoodPolicy(ctx context.Context, env *cli.Env, admin *signing.Admin, fro
 	return good, admin.CheckBase(good)
 }
 
-// signForSuccessor puts the policy in force that carries the handover. If there is a good text, it goes back to that, and retires
-// and returns its open invitations: a thief may have them.
-func signForSuccessor(ctx context.Context, env *cli.Env, admin *signing.Admin, good *acl.Signed, loss lossOptions) (closed []acl.Invitation, err error) {
-	err = applyAs(ctx, env, admin, guardLoss(env, loss), ofTextInForce(func(p *change) ([]byte, error) {
-		p.handsOver = true
-		p.once = true // the admin has not seen a policy that came between, and it may be a thief's
-		if err := refuseHostKeys(p.now, admin.Admins); err != nil {
-			return nil, err
-		}
-		if good == nil {
-			return p.now.Text, nil
-		}
-		log, err := askLog(ctx, env)
-		if err != nil {
-			return nil, err
-		}
-		text, err := p.startAfresh(ctx, env, good, log)
-		if err != nil {
-			return nil, err
-		}
-		closed = OpenInvitations(good.File)
-		return p.closeInvitations(ctx, env, text, closed)
-	}))
-	return closed, err
-}
-
-// refuseHostKeys fails if a new admin key is the identity of a host. Whoever takes over that host would control the network.
-func refuseHostKeys(now *cli.Policy, admins acl.Admins) error {
-	followed := admins.Followed()
-	for _, key := range admins.Keys() {
-		if now.Member(key) && !slices.Contains(followed[len(followed)-1].From, key) {
-			return cli.Usagef("%s is the key of the host %s", key, now.All.AliasOf(key)).WithHint("make a key for the admin alone: syncagent id new --out FILE")
-		}
-	}
-	return nil
-}
-
-// startAfresh goes back to an earlier text, and lists what that undoes. The new text has no parent, so a thief cannot hold it off by
-// signing policies all the time, nor by using up the serials. The lasting lines that a remaining key has signed since then survive.
-func (p *change) startAfresh(ctx context.Context, env *cli.Env, good *acl.Signed, log []LoggedText) ([]byte, error) {
-	if good.Hash != p.now.Hash && p.admins.Signed(p.now.Signed) {
-		return nil, cli.Usagef("--from cannot drop %s: a key that stays has signed it", NameOf(p.now.Signed)).
-			WithHint("leave the stolen key out of the new ones; or undo the change with `syncagent acl revert`")
-	}
-	p.fresh, p.origin = true, good.File
-	texts := append([]*acl.Signed{p.now.Signed}, p.others...)
-	p.untrusted = slices.Concat(p.untrusted, slices.DeleteFunc(texts, p.admins.Signed))
-	p.others = slices.DeleteFunc(slices.Clone(p.others), func(text *acl.Signed) bool { return !p.admins.Signed(text) })
-	p.others = append(p.others, good) // for the history
-	for _, t := range log {
-		if t.Serial > good.Serial && p.now.Descends(t.Signed) && p.admins.Signed(t.Signed) {
-			p.others, p.forks = append(p.others, t.Signed), append(p.forks, t.Signed)
-		}
-	}
-	if p.serial > acl.MaxSerial/2 {
-		p.serial = acl.MaxSerial / 4
-	}
-	now := p.now.File
-	p.warn("this changes the policy in force", acl.Changes(now, good.File))
-	return p.keepFormer(ctx, env, acl.SetHeader(good.Text, p.network, p.serial), acl.File{Identities: now.Identities, Former: now.Former, Retired: now.Retired})
+// signForSuccessor puts the policy in force that carries the handover, and returns the invitations that it retires.
+func signForSuccessor(ctx context.Context, env *cli.Env, admin *signing.Admin, good *acl.Signed, loss lossOptions) ([]acl.Invitation, error) {
+	r := run{consent: consent{yes: loss.yes}, confirms: true}
+	r.once = true // the admin has not seen a policy that came between, and it may be a thief's
+	out, err := r.applyAs(ctx, env, admin, policy.Handover{Good: good, OnLoss: loss.onLoss()})
+	return out.Closed, err
 }

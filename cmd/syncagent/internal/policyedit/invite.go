@@ -11,6 +11,7 @@ import (
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/record"
@@ -70,19 +71,11 @@ func Invite(ctx context.Context, env *cli.Env, args []string, o InviteOptions) e
 		return err
 	}
 	i.Key, i.Group = record.KeyOf(key), group
-	err = applyAs(ctx, env, admin, nil, ofTextInForce(func(p *change) ([]byte, error) {
-		if !p.now.File.HasGroup(group) {
-			return nil, cli.Usagef("the policy has no group %s", group).WithHint("names of groups begin with @; `syncagent acl show` lists them, and a line `group @NAME` adds one")
-		}
-		if !i.Permanent && slices.ContainsFunc(p.now.File.Invitations(), func(o acl.Invitation) bool { return o.Permanent && o.Group == group }) {
-			p.warnings = append(p.warnings, "this does not renew the permanent invitation of "+group+": without --permanent, --wait all skips a host that is stopped")
-		}
-		i.Name = p.now.File.InvitationName(group)
-		return acl.Invite(p.now.Text, i)
-	}))
+	out, err := run{}.applyAs(ctx, env, admin, policy.Invite{Invitation: i})
 	if err != nil {
 		return err
 	}
+	i.Name = out.Invitation
 	token, err := admin.NewToken(ctx, env, time.Until(i.Until), peers...)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
@@ -27,7 +28,7 @@ func ChoosePolicy(ctx context.Context, env *cli.Env, words []string) (*apiv1.Pol
 	case len(found) == 1:
 		return found[0], nil
 	case len(words) == 0:
-		return nil, errNoPolicy()
+		return nil, policy.Missing()
 	case len(found) > 1:
 		return nil, cli.Usagef("%d policies have serial %s", len(found), words[0]).WithHint("use the hash of one of them, from `syncagent acl log`")
 	}

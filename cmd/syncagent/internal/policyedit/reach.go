@@ -3,7 +3,6 @@ package policyedit
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -142,38 +141,18 @@ func whileReached(open []member, _ int, waited time.Duration) bool {
 }
 
 // namesOf lists members for a message. It leaves out invited hosts that have stopped, unless there are no others: most never return.
-func namesOf(members []member) string {
+func namesOf(members []member) (names []string) {
 	if running := withoutStopped(members); len(running) > 0 {
 		members = running
 	}
-	var names []string
 	for _, m := range members {
 		names = append(names, m.GetName())
 	}
-	return cli.Some(names)
+	return names
 }
 
 func withoutStopped(members []member) []member {
 	return slices.DeleteFunc(slices.Clone(members), member.GetStopped)
-}
-
-// warnIfBehind waits briefly for the writes of other members, and adds a warning that names those whose writes may still be missing.
-// The keys in gone are left out: the command names them itself.
-func (p *change) warnIfBehind(ctx context.Context, env *cli.Env, gone []string) {
-	heard := func(m member, own *apiv1.HostReport) bool {
-		return slices.Contains(gone, m.GetPeerId()) || !m.mayBeAhead(own)
-	}
-	open, confirmed, err := awaitMembers(ctx, env, heard, whileReached)
-	if confirmed > len(gone) { // a stopped host has handed its writes over
-		open = withoutStopped(open)
-	}
-	const consequence = "Only the versions that it has seen are kept"
-	switch {
-	case err != nil:
-		p.warnings = append(p.warnings, fmt.Sprintf("cannot tell whether this host is behind: %v. %s", err, consequence))
-	case len(open) > 0:
-		p.warnings = append(p.warnings, fmt.Sprintf("this host may be behind: it has not caught up with %s. %s", namesOf(open), consequence))
-	}
 }
 
 // reportReach waits briefly for the members to get the policy in force, and says which of them lack it. Signed is the text that the
@@ -187,7 +166,7 @@ func reportReach(ctx context.Context, env *cli.Env, signed []byte) {
 	case lostToFork(ctx, env, signed):
 		env.Warn("another policy was made at the same time, and is in force instead of this one: `syncagent acl log` says what to do")
 	case len(open) > 0:
-		env.Note("not confirmed by %s: a host gets the policy when it connects to one that has it", namesOf(open))
+		env.Note("not confirmed by %s: a host gets the policy when it connects to one that has it", cli.Some(namesOf(open)))
 	case confirmed > 0:
 		env.Note("confirmed by %s", api.Counted(confirmed, "other member"))
 	}
@@ -221,9 +200,9 @@ func confirmRevoked(ctx context.Context, env *cli.Env, who string) error {
 	case err != nil:
 		return api.Errorf(api.CodeReplicas, "%s is revoked on this host, but the state of the others is unknown: %v", who, err).WithHint(hint)
 	case confirmed == 0 && len(open) > 0:
-		return api.Errorf(api.CodeReplicas, "%s is revoked on this host only: no other member has confirmed it (%s)", who, namesOf(open)).WithHint(hint)
+		return api.Errorf(api.CodeReplicas, "%s is revoked on this host only: no other member has confirmed it (%s)", who, cli.Some(namesOf(open))).WithHint(hint)
 	case len(withoutStopped(open)) > 0:
-		env.Warn("not confirmed by %s: a host accepts the key until it connects to one that has the policy", namesOf(open))
+		env.Warn("not confirmed by %s: a host accepts the key until it connects to one that has the policy", cli.Some(namesOf(open)))
 	case confirmed > 0:
 		env.Note("confirmed by %s", api.Counted(confirmed, "other member"))
 	}

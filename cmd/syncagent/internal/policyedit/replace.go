@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
@@ -40,7 +40,7 @@ func askRoster(ctx context.Context, env *cli.Env, l waitingList) (*roster, error
 		return r, nil
 	}
 	var err error
-	r.reached, err = askReached(ctx, env)
+	r.reached, err = policy.Reached(ctx, agent{env})
 	return r, err
 }
 
@@ -64,9 +64,9 @@ func (r *roster) succession(word string) (*succession, error) {
 			WithHint("start the agent on the new host; `syncagent status` there says why it does not join")
 	case mayBeCut(name) && len(absent) > 0:
 		why := fmt.Sprintf("the policy keeps only %d characters of a name, so it cannot tell these hosts apart", record.MaxHeartbeatName)
-		return nil, refuseNamesakes(why, slices.Concat(running, absent)).WithHint("give the full name that `syncagent id` prints on the new host")
+		return nil, policy.RefuseNamesakes(why, slices.Concat(running, absent)).WithHint("give the full name that `syncagent id` prints on the new host")
 	case len(running) > 1:
-		return nil, refuseNamesakes("several connected hosts are called "+name, running).
+		return nil, policy.RefuseNamesakes("several connected hosts are called "+name, running).
 			WithHint("stop the old host if it still runs; give the full name that `syncagent id` prints on the new one")
 	}
 	s, err := r.pair(running[0], name, absent)
@@ -74,7 +74,7 @@ func (r *roster) succession(word string) (*succession, error) {
 		return nil, err
 	}
 	if text := r.policy.File; text.HasKey(s.heir.Key) && !text.HasKey(s.old.Key) { // it may be the absent one that only claims the name
-		return nil, refuseNamesakes("the policy names the connected "+name+", and not the absent one", []acl.Identity{s.heir, s.old}).
+		return nil, policy.RefuseNamesakes("the policy names the connected "+name+", and not the absent one", []acl.Identity{s.heir, s.old}).
 			WithHint("if the connected one is the new host: syncagent acl admit %s --replace", shell.Quote(s.heir.Alias))
 	}
 	s.claimed = true
@@ -91,7 +91,7 @@ func (r *roster) successionOf(heir acl.Identity, name string) (*succession, erro
 	running = slices.DeleteFunc(running, isHeir)
 	absent = slices.DeleteFunc(absent, isHeir)
 	if len(absent) == 0 && len(running) > 0 && r.mayInherit(heir.Key) {
-		return nil, refuseNamesakes("every other host called "+name+" is connected", running).WithHint("stop the old host first")
+		return nil, policy.RefuseNamesakes("every other host called "+name+" is connected", running).WithHint("stop the old host first")
 	}
 	return r.pair(heir, name, absent)
 }
@@ -109,10 +109,10 @@ func (r *roster) pair(heir acl.Identity, name string, absent []acl.Identity) (*s
 	case len(absent) == 0 || !r.mayInherit(heir.Key):
 		return nil, nil
 	case len(absent) > 1 && mayBeCut(name):
-		return nil, refuseNamesakes(heir.Alias+" could replace several absent hosts", absent).
+		return nil, policy.RefuseNamesakes(heir.Alias+" could replace several absent hosts", absent).
 			WithHint("give the full name of the old one as NAME: syncagent acl admit %s --replace", shell.Quote("identity NAME "+heir.Key.String()))
 	case len(absent) > 1:
-		return nil, refuseNamesakes(heir.Alias+" could replace several absent hosts", absent).
+		return nil, policy.RefuseNamesakes(heir.Alias+" could replace several absent hosts", absent).
 			WithHint("give the full name of the one to replace, and retire the others")
 	}
 	return &succession{old: absent[0], heir: heir}, nil
@@ -147,7 +147,7 @@ func (r *roster) called(name string) (running, absent []acl.Identity) {
 	for _, id := range r.policy.All.Identities {
 		hasName := id.Alias == name || r.plain[id.Key] != "" && id.MayBeCalled(name)
 		switch {
-		case !hasName || isInvitation(r.policy, id.Key):
+		case !hasName || policy.IsInvitation(r.policy, id.Key):
 		case r.reached[id.Key.String()]:
 			running = append(running, id)
 		default:
@@ -209,14 +209,6 @@ func (r *roster) split(words []string) (found []succession, rest []string, err e
 	return found, rest, nil
 }
 
-func refuseNamesakes(why string, hosts []acl.Identity) *api.Error {
-	var lines []string
-	for _, id := range hosts {
-		lines = append(lines, id.Alias+" "+id.Key.String())
-	}
-	return api.Errorf(api.CodePrecondition, "%s", cli.Listed(why, lines))
-}
-
 // confirm shows both keys, and asks unless the admin has named the new one.
 func (s succession) confirm(env *cli.Env, yes bool) error {
 	show := env.Note
@@ -235,21 +227,21 @@ func (s succession) confirm(env *cli.Env, yes bool) error {
 
 // inheritNames gives identity lines the names of the invited hosts that they replace.
 func inheritNames(ctx context.Context, env *cli.Env, hosts []acl.Identity) error {
-	policy, err := env.Policy(ctx)
+	now, err := env.Policy(ctx)
 	if err != nil {
 		return err
 	}
-	r, err := askRoster(ctx, env, waitingList{policy: policy})
+	r, err := askRoster(ctx, env, waitingList{policy: now})
 	if err != nil {
 		return err
 	}
 	for i, id := range hosts {
-		if old, taken := policy.All.KeyOf(id.Alias); taken && old != id.Key {
+		if old, taken := now.All.KeyOf(id.Alias); taken && old != id.Key {
 			continue // the line names both hosts
 		}
 		name, _ := id.PlainName()
 		s, err := r.successionOf(id, name)
-		present := acl.Identity{Alias: policy.All.AliasOf(id.Key), Key: id.Key}
+		present := acl.Identity{Alias: now.All.AliasOf(id.Key), Key: id.Key}
 		switch {
 		case s != nil:
 			hosts[i] = s.identity()
@@ -262,17 +254,6 @@ func inheritNames(ctx context.Context, env *cli.Env, hosts []acl.Identity) error
 		}
 	}
 	return nil
-}
-
-// replaceText gives the name of an old key to a host. Invited hosts get lines first, so that both keep their groups.
-func replaceText(p *cli.Policy, text []byte, old record.PublicKey, id acl.Identity) (_ []byte, err error) {
-	for _, key := range []record.PublicKey{old, id.Key} {
-		text, err = acl.Adopt(text, p.All, key)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return acl.Replace(text, id, time.Now().Add(time.Second))
 }
 
 // checkUnique refuses a name that several hosts of the policy have, unless a waiting host has it too.

@@ -2,14 +2,10 @@ package policyedit
 
 import (
 	"context"
-	"errors"
-	"slices"
-	"strings"
 
 	"syncagent/acl"
-	"syncagent/agent/api"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/record"
 )
 
 // Revert puts the rules of an earlier policy in force again.
@@ -26,114 +22,7 @@ func Revert(ctx context.Context, env *cli.Env, args []string, o ApplyOptions) er
 	if err != nil {
 		return err
 	}
-	var lasting acl.Lasting
-	err = applyPolicy(ctx, env, o.AdminKey, guardServices(env, o.Loss.drop, guardLoss(env, o.Loss)), func(p *change) (text []byte, err error) {
-		p.origin, p.once = signed.File, true // it would also undo a change that the admin has not seen
-		if old.GetUntrusted() {
-			p.warnings = append(p.warnings, "no trusted key has signed "+NameOf(signed)+": read it first, it may be a thief's")
-			p.warn("it has these permanent lines", p.file().Lacks(signed.File).Describe())
-		}
-		if p.now == nil {
-			p.resume(signed)
-		}
-		text = acl.SetHeader(signed.Text, p.network, p.serial)
-		if p.now == nil {
-			return text, nil
-		}
-		text, err = p.keepRenewed(ctx, env, text)
-		if err != nil {
-			return nil, err
-		}
-		if signed.Serial+1 != p.now.Serial { // otherwise a replacement is the very change to undo
-			text, err = p.keepHeirs(ctx, env, text)
-			if err != nil {
-				return nil, err
-			}
-		}
-		text, lasting, err = p.inheritSince(ctx, env, text, signed)
-		if errors.Is(err, acl.ErrTooManyKeeps) {
-			return nil, api.Errorf(api.CodeTooLarge, "the two policies together have %w", err).
-				WithHint("copy the rules of `syncagent acl show %d` into the output of `syncagent acl show`, and apply that", signed.Serial)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return p.keepFormer(ctx, env, text, *p.now.File)
-	})
-	if err != nil {
-		return err
-	}
-	var revoked, retired []string
-	for _, id := range lasting.Revoked {
-		if id.Alias != "" {
-			revoked = append(revoked, id.Alias)
-		}
-	}
-	for _, r := range lasting.Retired {
-		if alias := signed.File.AliasOf(r.Key); alias != "" {
-			retired = append(retired, alias)
-		}
-	}
-	if len(revoked) > 0 {
-		env.Note("still revoked: %s; a revocation is permanent, `syncagent acl revoke --help` says how to bring a host back", strings.Join(revoked, ", "))
-	}
-	if len(retired) > 0 {
-		env.Note("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply --drop`", strings.Join(retired, ", "))
-	}
-	return nil
-}
-
-// inheritSince adds the lasting lines of the text in force to an earlier one. That includes the retirements of keys whose lines an admin
-// has deleted since: only the texts in between still have them.
-func (p *change) inheritSince(ctx context.Context, env *cli.Env, text []byte, earlier *acl.Signed) ([]byte, acl.Lasting, error) {
-	inForce := p.now.Signed
-	log, err := askLog(ctx, env)
-	if err != nil {
-		return nil, acl.Lasting{}, err
-	}
-	deleted := map[record.PublicKey]bool{}
-	for _, k := range inForce.File.Former {
-		deleted[k.Key] = earlier.File.AliasOf(k.Key) != ""
-	}
-	from := *inForce.File
-	from.Retired = slices.Clone(from.Retired)
-	from.Identities = slices.Clone(from.Identities)
-	for i, id := range from.Identities { // an invited host that was replaced since gets its name back, so that it can be replaced again
-		id.Alias = id.Alias[:max(0, strings.LastIndexByte(id.Alias, '-'))]
-		if _, was := id.PlainName(); was && !earlier.File.Names(id.Alias) {
-			from.Identities[i] = id
-		}
-	}
-	for _, t := range log {
-		if t.Untrusted || t.Serial <= earlier.Serial || !inForce.Descends(t.Signed) {
-			continue
-		}
-		for _, r := range t.File.Retired {
-			if deleted[r.Key] {
-				from.Retired = append(from.Retired, r)
-			}
-		}
-		for _, id := range t.File.Identities { // the last text that names a key decides
-			delete(deleted, id.Key)
-		}
-		for _, r := range t.File.Retired {
-			delete(deleted, r.Key)
-		}
-	}
-	from.Keeps = nil
-	text, lasting, err := acl.Inherit(text, &from)
-	if err != nil {
-		return nil, lasting, err
-	}
-	text, err = p.withKeeps(ctx, env, text, earlier.File.Lacks(inForce.File).Keeps)
-	return text, lasting, err
-}
-
-// resume prepares the first text of keys that were pinned by hand. If it is the last one of the removed keys, the admin accepts the policy
-// as it was, so the lines that counted beside it survive, as in a handover. An earlier text says that later ones may be a thief's.
-func (p *change) resume(chosen *acl.Signed) {
-	texts := chosen.Contemporaries(p.untrusted)
-	if last := acl.Effective(texts); last != nil && last.Hash == chosen.Hash {
-		p.others, p.forks = texts, acl.Forks(last, texts)
-	}
+	r := run{consent: consent{yes: o.Loss.yes}, once: true} // a second attempt would also undo a change that the admin has not seen
+	_, err = r.apply(ctx, env, o.AdminKey, policy.Revert{To: signed, Untrusted: old.GetUntrusted(), OnLoss: o.Loss.onLoss()})
+	return err
 }

@@ -1,14 +1,10 @@
 package signing
 
 import (
-	"errors"
-	"fmt"
 	"regexp"
-	"strings"
 
 	"syncagent/acl"
-	"syncagent/agent/api"
-	"syncagent/agent/inforce"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
@@ -27,40 +23,5 @@ func ReadPolicy(env *cli.Env, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return text, BadPolicy(name, acl.CheckWords(text))
-}
-
-// CheckPolicy parses a file that the user has named, and runs its tests. It needs no agent. The error lists all mistakes, one a line.
-func CheckPolicy(name string, text []byte) (*acl.File, error) {
-	file, err := acl.Parse(acl.Unsigned(text))
-	if err != nil {
-		return nil, BadPolicy(name, err)
-	}
-	return file, PolicyFaults(name, file, inforce.FailedTests(file))
-}
-
-// PolicyFaults returns an error for the failed tests of a text, and for names that no new text may have.
-func PolicyFaults(name string, file *acl.File, failedTests []string) error {
-	var faults []error
-	for _, id := range file.Identities {
-		if err := acl.CheckAlias(id.Alias); err != nil {
-			faults = append(faults, fmt.Errorf("line %d: %w", id.Line, err))
-		}
-	}
-	for _, f := range failedTests {
-		faults = append(faults, errors.New(f))
-	}
-	return BadPolicy(name, errors.Join(faults...))
-}
-
-// BadPolicy makes one error of the faults of a policy, one a line. It returns nil for none.
-func BadPolicy(name string, faults error) error {
-	if faults == nil {
-		return nil
-	}
-	lines := strings.Split(faults.Error(), "\n")
-	if len(lines) == 1 {
-		return api.Errorf(api.CodeBadPolicy, "%s: %w", name, faults)
-	}
-	return api.Errorf(api.CodeBadPolicy, "%s: %d faults\n  %s", name, len(lines), strings.Join(lines, "\n  "))
+	return text, policy.Invalid(name, acl.CheckWords(text))
 }

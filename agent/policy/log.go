@@ -1,0 +1,47 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"syncagent/acl"
+	apiv1 "syncagent/agent/api/v1"
+)
+
+// LoggedText is a text that the agent keeps.
+type LoggedText struct {
+	*acl.Signed
+	InForce, Untrusted, Unmerged bool
+}
+
+// ParseLog returns the texts of an answer to Log.
+func ParseLog(r *apiv1.LogResponse) (log []LoggedText, err error) {
+	for _, t := range r.GetTexts() {
+		signed, err := acl.ParseSigned(t.GetSigned())
+		if err != nil {
+			return nil, err
+		}
+		log = append(log, LoggedText{signed, t.GetInForce(), t.GetUntrusted(), t.GetUnmerged()})
+	}
+	return log, nil
+}
+
+// NameOf names a signed text in a message.
+func NameOf(text *acl.Signed) string {
+	return fmt.Sprintf("policy %d (%x)", text.Serial, text.Hash[:6])
+}
+
+// MissingChanges returns the changes of a fork that a text lacks. If the log no longer has a text from before the fork, these are all
+// lines in which the two differ.
+func MissingChanges(text *acl.File, inForce, fork *acl.Signed, log []LoggedText) []string {
+	differences := acl.Changes(text, fork.File)
+	base := slices.IndexFunc(log, func(t LoggedText) bool { return inForce.Descends(t.Signed) && fork.Descends(t.Signed) })
+	if base < 0 {
+		return differences
+	}
+	changes := acl.Changes(log[base].File, fork.File)
+	return slices.DeleteFunc(differences, func(line string) bool {
+		_, changed := slices.BinarySearch(changes, line)
+		return !changed
+	})
+}

@@ -1,0 +1,70 @@
+package policy
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/internal/edition"
+	"syncagent/internal/text/printable"
+)
+
+// refuseOutdated fails if a written file would undo changes that it has not seen. Next is its completed text.
+func (p *change) refuseOutdated(ctx context.Context, name string, written []byte, next *acl.File) error {
+	undone, err := p.undoneBy(ctx, written, next)
+	if err != nil || len(undone) == 0 {
+		return err
+	}
+	hint := "repeat your edit in a fresh copy from `syncagent acl show`; --overwrite undoes these changes"
+	if len(unretired(p.now.File, next)) > 0 {
+		hint += "\na retired key returns only if you also add --drop"
+	}
+	what := fmt.Sprintf("%s is outdated: in force is another text with serial %d, and the file would undo these changes", name, p.now.Serial)
+	return refusal(ErrOutdated, api.CodePrecondition, printable.Listed(what, undone), hint)
+}
+
+// undoneBy returns the changes that a written file has not seen, and that its completed text would undo. If the agent no longer has the
+// text that the file has seen last, these are all differences.
+func (p *change) undoneBy(ctx context.Context, written []byte, next *acl.File) ([]string, error) {
+	if p.now == nil || madeFrom(written, p.now.Signed) {
+		return nil, nil
+	}
+	log, err := p.agent.Log(ctx)
+	if err != nil {
+		return nil, err
+	}
+	number, copied := edition.Of(written), isCopy(written, p.origin, p.now.Signed)
+	var seen *acl.File
+	for _, t := range log {
+		continues := !copied && p.now.Descends(t.Signed) && edition.Has(t.Text, t.Serial, number)
+		if continues || madeFrom(written, t.Signed) {
+			seen = t.File
+			break
+		}
+	}
+	undone := acl.Undone(seen, p.now.File, next)
+	if p.origin.Serial == 0 { // see carryKeeps
+		undone = slices.DeleteFunc(undone, func(change string) bool { return strings.HasPrefix(change, "+ keep ") })
+	}
+	return undone, nil
+}
+
+// isCopy reports whether a written file stands for one signed text, by its serial or signature. Any other file continues its edition.
+func isCopy(written []byte, file *acl.File, inForce *acl.Signed) bool {
+	return (file.Serial > 0 && file.Serial <= inForce.Serial) || madeFrom(written, inForce)
+}
+
+// madeFrom reports whether a text is an edited copy of a signed one.
+func madeFrom(text []byte, of *acl.Signed) bool {
+	for _, s := range of.Signatures { // nothing else has them; an editor may have changed the space around them
+		if !bytes.Contains(text, []byte(base64.StdEncoding.EncodeToString(s.Sig))) {
+			return false
+		}
+	}
+	return true
+}
