@@ -124,7 +124,7 @@ func (r Reason) words() string {
 	case LockCheckFails:
 		return join("its check fails ("+r.Cause+"), so its command waits without the restart lock", "; ", r.Remedy)
 	case ServiceAwaited:
-		return "its service is not running yet: the host or its agent is restarting"
+		return "its service does not run yet: the host or its agent is restarting"
 	case ServiceInTrial:
 		return "its service is stopped while a new services file is tested"
 	case Paused:

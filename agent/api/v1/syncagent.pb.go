@@ -14993,7 +14993,7 @@ type MirrorTurn struct {
 	Why  string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
 	// With held: a path of the write that was refused. Empty: not known.
 	Culprit string `protobuf:"bytes,40,opt,name=culprit,proto3" json:"culprit,omitempty"`
-	// The values that have had their turn, even if others wait. See mirror.Mirror.Release.
+	// The values that have had their turn, even if others wait. See mirror.Ruling.
 	Released []*WaitingValue `protobuf:"bytes,41,rep,name=released,proto3" json:"released,omitempty"`
 	// Only a restart lock is missing: the mirror is to take it.
 	NeedsLock bool `protobuf:"varint,120,opt,name=needs_lock,json=needsLock,proto3" json:"needs_lock,omitempty"`
