@@ -161,7 +161,9 @@ func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 		{"it has lost the memory of its gate", func(a *asked) { a.forgetTried() }, healthy},
 		{"it ran it a minute ago", func(a *asked) { a.now = a.now.Add(time.Minute) }, wave.Answer{Kind: wave.Healthy, For: time.Minute, Hosts: 7}},
 		{"a command succeeded only just now", func(a *asked) { a.now = a.now.Add(time.Minute); a.files[1].Verdict.Since = a.now }, healthy},
-		{"it deleted the file", func(a *asked) { a.stored["/p/new"], a.files[0].Version = state.Stored{at(20), true}, record.Version{} }, healthy},
+		{"it deleted the file", func(a *asked) {
+			a.stored["/p/new"], a.files[0].Version = state.Stored{Version: at(20), Deleted: true}, record.Version{}
+		}, healthy},
 		{"the files were edited, confirmed or first filled there", (*asked).outOfTurn, apart},
 		{"it has no verdict", func(a *asked) { a.files[0].Verdict = progress.Verdict{} }, tries},
 		{"it mirrors one of the paths", func(a *asked) { a.files[1].Mirrored = false }, partly},
@@ -244,7 +246,7 @@ func TestG14_OnlyARecordedPassOfTheSameTestsCounts(t *testing.T) {
 		}, healthy},
 		{"it holds a file that is deleted by now", func(a *asked) {
 			a.wait(wave.Blocker{Host: wave.ID{1}, Refused: true, Path: "/p/bad"})
-			a.gate.current.queued["/p/bad"], a.stored["/p/bad"] = at(5), state.Stored{at(30), true}
+			a.gate.current.queued["/p/bad"], a.stored["/p/bad"] = at(5), state.Stored{Version: at(30), Deleted: true}
 		}, wave.Answer{Kind: wave.Waits}},
 		{"it holds more, which may be what was refused", func(a *asked) { a.wait(stop); a.gate.current.queued["/p/bad"] = at(15) }, wave.Answer{Kind: wave.Waits, Queued: true}},
 		{"it has refused a backend behind a change that the others run", func(a *asked) { a.refuseAside(progress.ResultRefused) }, apart},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -62,7 +63,12 @@ func LoneStore(t *testing.T) *crdtstore.Store {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- store.Run(ctx) }()
-	t.Cleanup(func() { cancel(); <-ended; _ = store.Close() })
+	t.Cleanup(func() {
+		cancel()
+		if err := errors.Join(<-ended, store.Close()); err != nil && !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+	})
 	policy := fmt.Appendf(nil, "syncagent-policy 1\nnetwork %s\nserial 1\nidentity me %s\nme peer\nme / rw\n", network, self)
 	if err := store.SetPolicy(t.Context(), acl.Sign(policy, network, key)); err != nil {
 		t.Fatal(err)
