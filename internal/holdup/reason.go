@@ -26,7 +26,7 @@ const (
 	WaitSoaking ReasonKind = "soaking"
 	// WaitAbsent says that Host may have the change, and does not answer.
 	WaitAbsent ReasonKind = "unreachable"
-	// WaitNext says that Host comes earlier in the order, and has not begun.
+	// WaitNext says that Host comes earlier in the order. It may have begun: a host does not say so while one of its mirrors waits for a lock.
 	WaitNext ReasonKind = "queued"
 	// WaitOthers says that the step is full, and that there is no host to name.
 	WaitOthers ReasonKind = "wave-full"

@@ -34,6 +34,7 @@ func TestEveryKindHasWordsAndIsInTheManual(t *testing.T) {
 func TestWords(t *testing.T) {
 	for want, r := range map[string]Reason{
 		"": {},
+		"canary web1 goes first (wave 1 of 3, /a)":                            {Kind: WaitNext, Host: "web1", Step: 1, Steps: 3, Path: "/a"},
 		FormerMember + " is testing the change (wave 1 of 3, /a)":             {Kind: WaitTrying, Host: FormerMember, Step: 1, Steps: 3, Path: "/a"},
 		"the change is soaking on canary web1 (wave 1 of 3, /a)":              {Kind: WaitSoaking, Host: "web1", Step: 1, Steps: 3, Path: "/a", Paths: 1},
 		"web2 is testing the change (wave 2 of 3, /a in a change of 2 paths)": {Kind: WaitTrying, Host: "web2", Step: 2, Steps: 3, Path: "/a", Paths: 2},

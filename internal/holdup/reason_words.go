@@ -90,7 +90,7 @@ func (r Reason) words() string {
 	case WaitAbsent:
 		return host + " may have the change, but is unreachable; another host tries it within five minutes"
 	case WaitNext:
-		return host + " goes first, and has not started yet"
+		return host + " goes first"
 	case WaitOthers:
 		return "the current wave is full, and this host is in a later one"
 	case WaitStopped:
