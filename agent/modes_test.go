@@ -61,7 +61,10 @@ func TestHostThatMayOnlyWriteOpensNoValue(t *testing.T) {
 			}
 		}
 		u.wide.remove("/app/deleted/" + name)
-		u.wide.mustPut("/app/open/"+name, "old")
+		u.wide.mustPut("/app/page/"+name, "old")
+		if _, err := wide.Put(t.Context(), "/app/open/"+name, []byte(madeUpKey+"old"), client.DefaultMode()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	u.settle(t)
 
@@ -73,6 +76,9 @@ func TestHostThatMayOnlyWriteOpensNoValue(t *testing.T) {
 				t.Fatalf("%s: %v", path, err)
 			}
 			wants[path] = want
+		}
+		if err := put("/app/page/"+name, madeUpKey); !errors.Is(err, client.ErrModeUnknown) {
+			t.Errorf("%s of a key over a public page ends with %v", name, err)
 		}
 	}
 	u.settle(t)

@@ -23,8 +23,14 @@ type PathMode = view.Inherited
 // modePatience is how long a put waits for a host that knows its mode, which may be connecting or still fetching the value.
 const modePatience = 2 * time.Second
 
-// HeldModes returns what this agent itself knows of the modes of paths.
+// HeldModes returns what this agent itself knows of the modes of paths, for a host that asks. Its question does not say which new
+// values have a key. So every small value is searched, which comes with its mode anyway, and a large one counts as keyless.
 func (s *Store) HeldModes(paths []string) ([]PathMode, error) {
+	return s.heldModes(paths, paths, false)
+}
+
+// heldModes searches the public values of the keyed paths for a private key, and the large ones among them only if large is set.
+func (s *Store) heldModes(paths, keyed []string, large bool) ([]PathMode, error) {
 	n, err := s.Snapshot()
 	if err != nil {
 		return nil, err
@@ -44,25 +50,45 @@ func (s *Store) HeldModes(paths []string) ([]PathMode, error) {
 		if err != nil {
 			return nil, err
 		}
+		if m := &modes[i]; m.Public() && slices.Contains(keyed, path) {
+			m.Keyless = !s.holdsKey(m.Last, n.read, large)
+		}
 	}
 	return modes, failed
 }
 
-// ModesOf is HeldModes with the help of other hosts. It may block for some seconds.
-func (s *Store) ModesOf(ctx context.Context, paths []string) ([]filemode.Before, error) {
+// holdsKey reports whether the value of a slot has a private key. One that has expired or cannot be read has none, so that a put with
+// a key has to name its mode.
+func (s *Store) holdsKey(slot *view.Slot, read view.Reader, large bool) bool {
+	if slot.Chunked {
+		if !large {
+			return false
+		}
+		value := s.Content(&Item{Path: slot.Path, Version: slot.Version, Chunks: slot.Chunks})
+		defer value.Close() //nolint:errcheck // read only
+		found, _ := filemode.ReadsKey(value)
+		return found
+	}
+	c, err := slot.Read(read)
+	return err == nil && filemode.HasKey(c.Entry.Value)
+}
+
+// ModesOf returns what paths have before a put, with the help of other hosts. Keyed are those whose new value has a private key: only
+// their old values are read. It may block for some seconds.
+func (s *Store) ModesOf(ctx context.Context, paths []string, keyed ...string) ([]filemode.Before, error) {
 	patience := modePatience
 	if end, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(end)/2) // the caller must still get the answer
 	}
-	return s.modesOf(ctx, paths, patience)
+	return s.modesOf(ctx, paths, keyed, patience)
 }
 
-func (s *Store) modesOf(ctx context.Context, paths []string, patience time.Duration) ([]filemode.Before, error) {
+func (s *Store) modesOf(ctx context.Context, paths, keyed []string, patience time.Duration) ([]filemode.Before, error) {
 	modes := make([]filemode.Before, len(paths))
 	settled := make([]bool, len(paths))
 	deadline := time.Now().Add(patience)
 	for delay := 10 * time.Millisecond; ; delay *= 2 {
-		held, err := s.HeldModes(paths)
+		held, err := s.heldModes(paths, keyed, true)
 		if err != nil {
 			return nil, err
 		}
@@ -97,18 +123,22 @@ func (s *Store) modesOf(ctx context.Context, paths []string, patience time.Durat
 func (s *Store) writeWithModes(ctx context.Context, ops []Op) (record.Version, error) {
 	ops = slices.Clone(ops)
 	var keeping []*Op
-	var paths []string
+	var paths, keyed []string
 	for i := range ops {
-		if ops[i].KeepsMode() {
-			keeping, paths = append(keeping, &ops[i]), append(paths, ops[i].Path)
+		if !ops[i].KeepsMode() {
+			continue
+		}
+		keeping, paths = append(keeping, &ops[i]), append(paths, ops[i].Path)
+		if ops[i].HasKey() {
+			keyed = append(keyed, ops[i].Path)
 		}
 	}
 	var modes []filemode.Before
 	var err error
 	if ops[0].Mirrored { // a mirror has other files to see to, and tries again
-		modes, err = s.modesOf(ctx, paths, 0)
+		modes, err = s.modesOf(ctx, paths, keyed, 0)
 	} else {
-		modes, err = s.ModesOf(ctx, paths)
+		modes, err = s.ModesOf(ctx, paths, keyed...)
 	}
 	if err != nil {
 		return record.Version{}, err

@@ -1,6 +1,7 @@
 package crdtstore
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,8 +52,6 @@ func TestPutKeepsMode(t *testing.T) {
 		{"put again after it expired", []Op{{Mode: 0o600, Expires: soon()}, {}}, "0600"},
 		{"of an entry with a row of its own", []Op{{Mode: 0o600, Value: make([]byte, apply.DefaultSizes.SegmentFrom+1)}, {}}, "0600"},
 		{"a new key", []Op{{Value: key}}, "0600"},
-		{"a key after a delete", []Op{{}, {Delete: true}, {Value: key}}, "0600"},
-		{"a key at a public path", []Op{{}, {Value: key}}, "0"},
 		{"a key that is meant to be public", []Op{{Value: key, Mode: NoMode}, {Value: key}}, "0"},
 		{"a key that is restored", []Op{{Value: key, Mode: NoMode}, {Delete: true}, {Value: key, Narrow: true}}, "0"},
 		{"a published script", []Op{published(0o755, nil)}, "0755"},
@@ -113,6 +112,53 @@ func TestLargeValueWithAKeyIsPrivate(t *testing.T) {
 	a.write(Op{Path: "/bundle", Upload: u})
 	if got := a.mode("/bundle"); got != "0600" {
 		t.Errorf("mode %s", got)
+	}
+}
+
+func TestNothingPrivateEntersAPublicPath(t *testing.T) {
+	t.Parallel()
+	n := newTestNet(t, 1)
+	a := n.start("a", nil)
+	a.apply(n.openPolicy())
+	const key = "-----BEGIN PRIVATE KEY-----\nmadeup\n"
+	large := strings.Repeat("certificate\n", 50_000)
+	write := func(path, value string, op Op) error {
+		op.Path, op.Upload = path, a.upload(path, value)
+		defer op.Upload.Close()
+		_, err := a.Write(t.Context(), []Op{op})
+		return err
+	}
+	for _, c := range []struct {
+		name, old, value string
+		deleted          bool
+		op               Op
+		want             error
+	}{
+		{name: "key", old: "page", value: key, want: filemode.ErrGainsKey},
+		{name: "key after a delete", old: "page", deleted: true, value: key, want: filemode.ErrGainsKey},
+		{name: "large key", old: large, value: large + key, want: filemode.ErrGainsKey},
+		{name: "restored key", old: "page", value: key, op: Op{Narrow: true, Restores: true}, want: filemode.ErrGainsKey},
+		{name: "private version", old: "page", value: "secret", op: Op{Mode: 0o640, Narrow: true, Restores: true}, want: filemode.ErrWouldClose},
+		{name: "renewed key", old: key, value: key},
+		{name: "renewed key after a delete", old: key, deleted: true, value: key},
+		{name: "renewed large key", old: large + key, value: key},
+	} {
+		path := "/" + c.name
+		if err := write(path, c.old, Op{Mode: NoMode}); err != nil {
+			t.Fatal(err)
+		}
+		if c.deleted {
+			a.write(Op{Path: path, Delete: true})
+		}
+		if err := write(path, c.value, c.op); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+		} else if err == nil && a.mode(path) != "0" {
+			t.Errorf("%s: mode %s", c.name, a.mode(path))
+		}
+	}
+	modes, err := a.ModesOf(t.Context(), []string{"/key", "/large key"}, "/key")
+	if err != nil || !modes[0].Keyless || modes[1].Keyless {
+		t.Errorf("only the value that a key would replace is to be read: %+v, %v", modes, err)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Write stores operations as one atomic write and returns its version (index 0) once it is durable here. Errors:
 // *record.PathError, ErrTooLarge, ErrNoPolicy, ErrFormat, ErrDenied, ErrNotFound, ErrPrecondition, ErrDiskFull,
-// ErrModeUnknown, ErrClosed. If ctx ends first, the write may or may not have happened.
+// ErrClosed, and those of filemode.Refusal. If ctx ends first, the write may or may not have happened.
 func (s *Store) Write(ctx context.Context, ops []Op) (record.Version, error) {
 	v, err := s.writeOnce(ctx, ops)
 	if errors.Is(err, apply.ErrAskMode) {

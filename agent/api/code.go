@@ -31,7 +31,7 @@ const (
 	CodeCanceled     Code = "canceled"
 	CodeBadConfig    Code = "bad_config"   // a reload found a fault
 	CodeNotArrived   Code = "not_arrived"  // the answer depends on a value that this agent knows of, and does not have yet
-	CodeModeUnknown  Code = "mode_unknown" // a put names no mode, and the version before it may be private
+	CodeModeUnknown  Code = "mode_unknown" // a put has to name a mode: its path may be private, or is public and would get a secret
 	CodeReadsLess    Code = "reads_less"   // this agent may read less than the caller, who can ask another: see WholeHeader
 )
 
@@ -66,7 +66,7 @@ var answers = map[Code]struct {
 			"if that host is gone for good, `syncagent acl retire NAME --drop` ends the wait within a few minutes"},
 	CodeModeUnknown: {connect.CodeFailedPrecondition, http.StatusConflict,
 		"name the mode once, as in `syncagent put PATH @FILE --mode 0600`, or with --mode default for a public value; in HTTP that is X-Syncagent-Mode\n" +
-			"unless the path was erased, it is also enough to repeat the write when a host that may read the path is connected"},
+			"unless the path was erased, it is also enough to repeat the write when a host that may read the path is connected, and this host has synced"},
 	CodeReadsLess: {connect.CodePermissionDenied, http.StatusForbidden, "ask an agent that may read all of the prefix"},
 	CodeTooLarge:  {connect.CodeInvalidArgument, http.StatusRequestEntityTooLarge, ""},
 	CodeClock: {connect.CodeUnavailable, http.StatusServiceUnavailable,

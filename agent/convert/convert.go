@@ -38,6 +38,7 @@ type Value struct {
 	FromGit bool        // File comes from git, which records only whether a file is executable
 	Secret  bool        // only the owner may read it, unless its path has a mode
 	Shelter Shelter
+	OnDisk  string // the name of the file that has the value, or the list of values; empty: a pipe, or a member of an archive
 
 	Exported bool // `syncagent export` is known to have written the file, so it is meant as it is
 
@@ -90,9 +91,8 @@ const shortLine = 512 << 10
 
 // Stream is an input whose format is known.
 type Stream struct {
-	HasEnd  bool // the format marks its end, so Read fails if the input is cut off
-	Whole   bool // Read passes no value on until it has checked all of them
-	Secrets bool // the format marks values as secrets
+	HasEnd bool // the format marks its end, so Read fails if the input is cut off
+	Whole  bool // Read passes no value on until it has checked all of them
 
 	in     *bufio.Reader
 	read   func(*bufio.Reader, func(*Value) error) error
@@ -111,7 +111,7 @@ func Open(r io.Reader, name string) (*Stream, error) {
 		if f.name != name && (name != "" || f.is == nil || !f.is(s)) {
 			continue
 		}
-		stream := &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, Secrets: f.name == "kubernetes" || f.name == "vault", in: in, read: f.read}
+		stream := &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, in: in, read: f.read}
 		if !f.binary {
 			stream.in = bufio.NewReaderSize(usertext.NewReader(in), shortLine)
 			stream.hasNUL = bytes.IndexByte(s.text, 0) >= 0

@@ -56,15 +56,6 @@ func (d Dir) ReadLargeFirst(size int64, fn func(*Value) error) error {
 	return d.readSome(func(name string) bool { return !large[name] }, fn)
 }
 
-// ReadPrivate is Read for the files that other users cannot read or cannot reach.
-func (d Dir) ReadPrivate(fn func(*Value) error) error {
-	shelter := d.shelters()
-	return d.readSome(func(name string) bool {
-		info, err := d.Lstat(name) // Read reports an error
-		return err == nil && (info.Mode()&0o004 == 0 || shelter(name).Private())
-	}, fn)
-}
-
 func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error {
 	shelter := d.shelters()
 	return d.walk(func(name string, err error) error {
@@ -125,7 +116,7 @@ func (d Dir) File(name string, fn func(*Value) error) error {
 		return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 	}
 	defer f.Close() //nolint:errcheck // read only
-	v := &Value{Name: name, File: FileMode(info.Mode()), Content: f}
+	v := &Value{Name: name, File: FileMode(info.Mode()), Content: f, OnDisk: d.name + "/" + name}
 	v.setExpiry(recordedExpiry(f))
 	return fn(v)
 }

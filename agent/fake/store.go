@@ -400,13 +400,14 @@ func (f *Store) HLCFor([]string) (record.HLC, error) {
 }
 
 // ModesOf implements kv.Store.
-func (f *Store) ModesOf(_ context.Context, paths []string) ([]filemode.Before, error) {
+func (f *Store) ModesOf(_ context.Context, paths []string, keyed ...string) ([]filemode.Before, error) {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
 	modes := make([]filemode.Before, len(paths))
 	for i, path := range paths {
 		if item, found := f.Items[path]; found {
 			modes[i] = filemode.Before{State: filemode.Present, Mode: item.Mode}
+			modes[i].Keyless = slices.Contains(keyed, path) && !filemode.HasKey(item.Value)
 		}
 	}
 	return modes, nil

@@ -36,7 +36,7 @@ func (c Changes) Secret(change rollout.Change) bool {
 
 // ChangesFrom returns the changes of a rollout: it compares the files of a directory with the values below a prefix, as an import
 // does. If from is a file, prefix is its path, and the prefix above it is returned. A file that an import would leave out is an error,
-// because a partial change could do harm. Of the options, Delete, Yes, MakePrivate and DryRun count. The session needs no Writer.
+// because a partial change could do harm. Of the options, Delete, Yes, ModeFlags and DryRun count. The session needs no Writer.
 func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options) (Changes, error) {
 	remove := o.Delete
 	info, err := os.Stat(from)
@@ -57,12 +57,12 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 	defer files.Close() //nolint:errcheck // read only
 	s.Writer = &collector{}
 	// A preview collects the changes as the real run does, but only warns of the wrong depth.
-	i, err := New(s, prefix, Options{Delete: remove, Yes: o.Yes || o.DryRun, MakePrivate: o.MakePrivate}, dir)
+	i, err := New(s, prefix, Options{Delete: remove, Yes: o.Yes || o.DryRun, ModeFlags: o.ModeFlags}, dir)
 	if err != nil {
 		return Changes{}, err
 	}
 	defer i.Close()
-	i.collects = true
+	i.collects, i.modes.AsksAll = true, true
 	have := map[string]bool{}
 	var judge func(*apiv1.Gaps) error
 	if remove {

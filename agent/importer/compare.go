@@ -14,6 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
+	"syncagent/internal/filemode"
 )
 
 // shown describes the current value of a path, as far as an import compares it. The zero value means that the path has none.
@@ -23,6 +24,7 @@ type shown struct {
 	version  string
 	expires  int64 // in Unix milliseconds; 0: never
 	outdated bool  // a newer version is on its way: even the same content has to be written
+	keyless  bool  // the value is small and public, and has no private key
 }
 
 // shownBy describes an entry, which has its value unless that is large.
@@ -32,6 +34,8 @@ func shownBy(e *apiv1.Entry) shown {
 	s.outdated = e.GetOutdated()
 	if e.GetLarge() {
 		copy(s.sum[:], e.GetLargeId())
+	} else if !filemode.Private(uint16(s.mode)) {
+		s.keyless = !filemode.HasKey(e.GetValue())
 	}
 	return s
 }
@@ -39,7 +43,12 @@ func shownBy(e *apiv1.Entry) shown {
 // incoming is a value of the input.
 type incoming struct {
 	*convert.Value
-	content []byte
+	content []byte // nil if it is large
+	hasKey  bool
+}
+
+func newIncoming(v *convert.Value, content []byte) incoming {
+	return incoming{Value: v, content: content, hasKey: filemode.HasKey(content)}
 }
 
 // ask returns what the store shows of paths. Changes of them that were collected are written first.
@@ -74,18 +83,15 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 }
 
 // after sets the mode and expiry of a put to a path that shows old, and returns what the path shows afterwards.
-func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte, mode modeChange) shown {
-	next := shown{sum: sum, mode: old.mode, version: old.version}
+func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte, mode *batch.ModeChange) shown {
+	next := shown{sum: sum, mode: old.mode, version: old.version, keyless: old.keyless}
 	if !v.Expires.IsZero() {
 		put.Expiry = &apiv1.PutRequest_Expires{Expires: timestamppb.New(v.Expires)}
 		next.expires = v.Expires.UnixMilli()
 	}
+	mode.Apply(put)
 	if mode.Sets {
 		next.mode = uint32(mode.Mode)
-		put.DefaultMode = next.mode == 0
-	}
-	if mode.Sets && next.mode != 0 {
-		put.Mode = new(next.mode)
 	}
 	return next
 }
@@ -99,9 +105,9 @@ func modeOf(put *apiv1.PutRequest) *uint32 {
 }
 
 // keep counts a value that the store has already.
-func (i *Importer) keep(put *apiv1.PutRequest, v *convert.Value, old shown) {
+func (i *Importer) keep(put *apiv1.PutRequest, v *convert.Value, old shown, mode *batch.ModeChange) {
 	i.report.Unchanged++
-	i.modes.addUnchanged(put.GetPath(), v, old.mode)
+	i.warnings.add(i.modeWarning(v, mode, false), mode)
 	if i.Waiter != nil {
 		i.Waiter.Expect(put.GetPath(), old.version)
 	}
@@ -122,7 +128,7 @@ func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error
 	if large != nil {
 		return i.putLarge(ctx, path, v, large)
 	}
-	i.waits[path] = incoming{v, small}
+	i.waits[path] = newIncoming(v, small)
 	i.bytes += len(small)
 	if len(i.waits) == batch.MaxPaths || i.bytes > batch.MaxBytes {
 		return i.compareBatch(ctx)
@@ -149,14 +155,14 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 		put := &apiv1.PutRequest{Path: path, Value: v.content}
 		next := after(put, v.Value, old, sha256.Sum256(v.content), modes[path])
 		if next == old {
-			i.keep(put, v.Value, old)
+			i.keep(put, v.Value, old, modes[path])
 			continue
 		}
 		if err := i.sendPending(ctx, false); err != nil {
 			return err
 		}
 		i.report.Written++
-		i.noteMode(path, v.Value, modes[path], v.content)
+		i.noteMode(v.Value, modes[path])
 		i.intend(put, next.sum)
 		if i.Differ != nil {
 			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))

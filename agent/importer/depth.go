@@ -40,7 +40,7 @@ func (i *Importer) checkAhead(ctx context.Context, in Input) (err error) {
 		err = in.Check(func(*convert.Value) error { return ctx.Err() })
 	}
 	if err == nil && i.checksModes() && !i.stream {
-		err = i.lookAhead(ctx, in.Private)(func(*convert.Value) error { return ctx.Err() })
+		err = i.lookAhead(ctx, in.Check)(func(*convert.Value) error { return ctx.Err() })
 	}
 	if err != nil && !errors.Is(err, ErrNoRoom) {
 		return err

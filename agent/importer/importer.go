@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/gitindex"
 	"syncagent/internal/sys/ioerr"
 	"syncagent/internal/unary"
 )
@@ -28,9 +29,12 @@ type Options struct {
 	DryRun           bool     // print the changes instead of writing them
 	Include, Exclude []string // patterns, as for a mirror
 	Mode             *uint32  // of all values, 0 for none; nil: that of each file
-	MakePrivate      bool     // a public value may become private
 	FollowLinks      bool     // the directory was opened that way
 	Differ           Differ   // makes the import a dry run that shows each change as a diff; may be nil
+
+	batch.ModeFlags
+	FollowsGit bool                // a file that git tracks has the x bit of git, and no write bits for other users
+	Git        *gitindex.Checkouts // lets several imports share the indexes that they read; may be nil
 }
 
 // Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
@@ -44,14 +48,14 @@ type Importer struct {
 	stream   bool // the input is no directory
 	collects bool // the changes are for a rollout, which can leave nothing out
 	report   Report
-	modes    modeWarnings
+	modes    batch.Modes
+	warnings modeWarnings
 	refused  refusals
 
-	newlyPrivate newlyPrivate
-	kubelet      kubeletCopies
-	started      time.Time
-	source       string // the name of the input
-	dir          string // whose files are taken; empty: the input is a stream, or one file
+	kubelet kubeletCopies
+	started time.Time
+	source  string // the name of the input
+	dir     string // whose files are taken; empty: the input is a stream, or one file
 
 	waits   map[string]incoming // small values that were not compared yet, by path: of two for one path the later counts
 	bytes   int                 // of their content
@@ -66,6 +70,8 @@ type Importer struct {
 	remarks map[string]remarked // what was left out because nobody misses it
 
 	unfetched batch.Named // of skipped, the missing git submodules and the Git LFS pointers
+
+	largeKeys map[string]bool // the large values that lookAhead has searched, and whether they have a private key
 
 	intent       intent          // only with --wait
 	unwritten    unwritten       // only with --diff
@@ -99,11 +105,12 @@ func New(s Session, prefix string, o Options, source string) (*Importer, error) 
 		return nil, api.Errorf("usage", "%v", err)
 	}
 	o.DryRun = o.DryRun || o.Differ != nil
+	o.Git = cmp.Or(o.Git, &gitindex.Checkouts{})
 	i := &Importer{
-		Options: o, Session: s, prefix: prefix, filter: selection, own: own, modes: modeWarnings{}, source: source,
+		Options: o, Session: s, prefix: prefix, filter: selection, own: own, warnings: modeWarnings{}, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
-		unseen: map[string]error{},
+		unseen: map[string]error{}, modes: batch.Modes{ModeFlags: o.ModeFlags}, largeKeys: map[string]bool{},
 	}
 	return i, nil
 }
@@ -329,18 +336,17 @@ var ErrNoRoom = errors.New("no room to keep the input")
 
 // Input is an open directory or stream.
 type Input struct {
-	Read    func(fn func(*convert.Value) error) error
-	Names   func(fn func(*convert.Value) error) error // a look ahead, without contents; of a stream it may fail with ErrNoRoom
-	Check   func(fn func(*convert.Value) error) error // Names, unless Read checks all values before the first one; only of a stream
-	Private func(fn func(*convert.Value) error) error // Read for the files that other users cannot read; only of a directory
-	Within  func(*filter.Filter) Input                // the part that a filter selects; only of a directory
-	Count   func() int                                // of files; nil: it is a stream
-	Close   func() error
+	Read   func(fn func(*convert.Value) error) error
+	Names  func(fn func(*convert.Value) error) error // a look ahead, without contents; of a stream it may fail with ErrNoRoom
+	Check  func(fn func(*convert.Value) error) error // a look ahead with contents; of a stream it may fail with ErrNoRoom
+	Within func(*filter.Filter) Input                // the part that a filter selects; only of a directory
+	Count  func() int                                // of files; nil: it is a stream
+	Close  func() error
 }
 
 // Directory returns the input that has the files of a directory.
 func Directory(files convert.Dir, dryRun bool) Input {
-	in := Input{Read: files.Read, Names: files.Names, Private: files.ReadPrivate, Count: files.Count, Close: files.Close}
+	in := Input{Read: files.Read, Names: files.Names, Check: files.Read, Count: files.Count, Close: files.Close}
 	in.Within = func(f *filter.Filter) Input { return Directory(files.Within(f), dryRun) }
 	if !dryRun { // a mirror can wait only for a large file that was written before the files that name it
 		in.Read = func(fn func(*convert.Value) error) error { return files.ReadLargeFirst(record.MaxInlineValue, fn) }

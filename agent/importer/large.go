@@ -37,7 +37,14 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if err != nil {
 		return err
 	}
-	modes, err := i.decideModes(ctx, map[string]incoming{path: {Value: v}}, have)
+	hasKey, searched := i.largeKeys[path]
+	if !searched && !v.Chosen {
+		hasKey, err = batch.HasKey(nil, value)
+	}
+	if err != nil {
+		return i.unreadable(path, v, err)
+	}
+	modes, err := i.decideModes(ctx, map[string]incoming{path: {Value: v, hasKey: hasKey}}, have)
 	if err != nil {
 		return err
 	}
@@ -45,7 +52,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	file, again := value.(io.Seeker)
 	next := after(put, v, old, old.sum, modes[path])
 	if i.Differ != nil {
-		i.noteMode(path, v, modes[path], nil)
+		i.noteMode(v, modes[path])
 		differs, err := i.diffPut(ctx, put, v, value)
 		if differs {
 			i.report.Written++
@@ -68,7 +75,7 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		}
 	}
 	if errors.Is(err, errUnchanged) {
-		i.keep(put, v, old)
+		i.keep(put, v, old, modes[path])
 		return nil
 	}
 	if err := i.sendPending(ctx, false); err != nil {
@@ -88,7 +95,7 @@ type largePut struct {
 	put   *apiv1.PutRequest
 	value *convert.Value
 	old   shown
-	mode  modeChange
+	mode  *batch.ModeChange
 	file  *os.File // its content, while it is pending
 }
 
@@ -133,10 +140,10 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	switch {
 	case err == nil:
 		i.report.Written++
-		i.noteMode(path, l.value, l.mode, nil)
+		i.noteMode(l.value, l.mode)
 		i.intendLarge(ctx, l.put, done.GetVersion())
 	case errors.Is(err, errUnchanged):
-		i.keep(l.put, l.value, l.old)
+		i.keep(l.put, l.value, l.old, l.mode)
 		return nil
 	case batch.ExpiredMeanwhile(l.put, err):
 		i.addRemark(convert.Expired, l.value.Name)

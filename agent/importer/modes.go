@@ -4,97 +4,108 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
 
-	"syncagent/agent/api"
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/gitindex"
 )
 
-// This file collects what filemode.Decide needs to know about the values of an import.
+// This file describes the values of an import to filemode.Decide.
 
-// modeChange is the decision about the mode of one value.
-type modeChange struct {
-	filemode.Decision
-	before filemode.Before
-}
+// The bits that git rules out.
+const (
+	runBits   = 0o111
+	writeBits = 0o022 // of the group and of others
+)
 
-// modeWrite returns what a value says about its mode, apart from its content.
-func modeWrite(v *convert.Value) filemode.Write {
-	w := filemode.Write{
-		Named: v.Chosen, Fallback: v.FromPrivate, File: v.File, Umask: fs.FileMode(Umask()), FromGit: v.FromGit,
-		Closed: v.Shelter.Closed, PrivateTop: v.Shelter.Top && !v.Shelter.Export,
+// sourceOf returns what a value says about its mode, apart from its content.
+func (i *Importer) sourceOf(v *convert.Value) filemode.Write {
+	if v.Chosen {
+		return filemode.Write{Origin: filemode.Named, Mode: uint16(*v.Mode)}
 	}
+	w := filemode.OfFile(v.File)
+	w.Closed = v.Shelter.Closed
 	switch {
-	case v.Chosen:
-		w.Mode = uint16(*v.Mode)
 	case v.Mode != nil:
-		w.Listed = uint16(*v.Mode)
+		w = filemode.Write{Origin: filemode.Stored, Mode: uint16(*v.Mode), Closed: w.Closed}
 	case v.Secret:
-		w.Fallback = 0o600
+		w.Closed = filemode.OwnerOnly
+	case v.FromPrivate != 0:
+		w.Closed = filemode.OwnerOnly &^ filemode.Closed(v.FromPrivate)
+	case v.FromGit && !w.Executable:
+		w.Drops = runBits
+	}
+	if w.Origin == filemode.Found && v.Shelter.Top && !v.Shelter.Export && !w.Private() {
+		w.Origin = filemode.Unclear
+	}
+	if v.OnDisk != "" && !v.Secret && (w.Private() || i.FollowsGit || i.Keep) {
+		w = i.withGit(w, i.Git.Status(v.OnDisk), v.File != 0)
 	}
 	return w
 }
 
-// decideModes decides the modes of up to 1,024 values, of whose paths the store shows have. The content of a large value is nil.
-// It collects the refusals, and returns them unless the import goes on to find all.
-func (i *Importer) decideModes(ctx context.Context, values map[string]incoming, have map[string]shown) (map[string]modeChange, error) {
-	writes, befores := make(map[string]filemode.Write, len(values)), make(map[string]filemode.Before, len(values))
-	var unsure []string
-	paths := slices.Sorted(maps.Keys(values))
-	for _, path := range paths {
-		v, old := values[path], have[path]
-		w := modeWrite(v.Value)
-		w.MayClose, w.Key = i.MakePrivate, filemode.HasKey(v.content)
-		// Every env file of an export is private, and importing it again must change nothing.
-		if w.Fallback != 0 && !v.Secret && !i.MakePrivate && old.sum == sha256.Sum256(v.content) {
-			w.Fallback = 0
-		}
-		before := filemode.Before{Mode: uint16(old.mode)}
-		if old.version != "" {
-			before.State = filemode.Present
-		}
-		writes[path], befores[path] = w, before
-		// The agent judges a put that keeps its mode, but too late for a rollout.
-		d := filemode.Decide(w, before)
-		if old.version == "" && !w.Named && (d.Sets || d.Refusal != filemode.Accepted || i.collects) {
-			unsure = append(unsure, path)
+// withGit corrects a source by what git knows of it. Git has no private files, so a tracked one may be private only by the umask of
+// its checkout. Whole says that the file is the value, and not a list of values.
+func (i *Importer) withGit(w filemode.Write, status gitindex.Status, whole bool) filemode.Write {
+	if status != gitindex.Untracked && w.Private() {
+		w.Origin = filemode.Unclear
+	}
+	if !status.Tracked() || !whole || (!i.FollowsGit && !i.Keep) {
+		return w
+	}
+	w.Executable = status == gitindex.Executable
+	if filemode.Private(w.Mode) {
+		w.Mode &^= runBits
+	} else {
+		w.Mode = 0
+	}
+	if i.FollowsGit {
+		w.Drops = writeBits
+		if !w.Executable {
+			w.Drops |= runBits
 		}
 	}
-	if err := i.askModes(ctx, unsure, befores); err != nil {
-		return nil, err
-	}
-	changes := make(map[string]modeChange, len(values))
-	for _, path := range paths {
-		changes[path] = modeChange{filemode.Decide(writes[path], befores[path]), befores[path]}
-		i.refused.add(path, values[path].Value, changes[path])
-	}
-	if i.DryRun || i.collects || i.ahead != nil {
-		return changes, nil
-	}
-	return changes, i.refusal()
+	return w
 }
 
-// askModes corrects befores for paths that this host does not show: they may be hidden from it, or keep the mode of a deleted value.
-func (i *Importer) askModes(ctx context.Context, paths []string, befores map[string]filemode.Before) error {
-	if len(paths) == 0 {
-		return nil
+// decideModes decides the modes of up to 1,024 values, of whose paths the store shows have. It collects the refusals, and returns them
+// unless the import goes on to find all.
+func (i *Importer) decideModes(ctx context.Context, values map[string]incoming, have map[string]shown) (map[string]*batch.ModeChange, error) {
+	byPath := make(map[string]*batch.ModeChange, len(values))
+	var changes []*batch.ModeChange
+	for _, path := range slices.Sorted(maps.Keys(values)) {
+		v, old := values[path], have[path]
+		c := &batch.ModeChange{Path: path, Source: i.sourceOf(v.Value), Before: filemode.Before{Mode: uint16(old.mode), Keyless: old.keyless}}
+		c.Source.Key = v.hasKey
+		if old.version != "" {
+			c.Before.State = filemode.Present
+		}
+		// Every env file of an export is private, and importing it again must change nothing.
+		if v.FromPrivate != 0 && !v.Secret && !i.MakePrivate && old.sum == sha256.Sum256(v.content) {
+			c.Source.Closed = 0
+		}
+		byPath[path], changes = c, append(changes, c)
 	}
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
-	modes, err := i.Signer.PathModes(ctx, paths)
-	if api.CodeOf(err) == api.CodeDenied { // a preview needs no right to write, and the write says what is wrong
-		return nil
+	if err := i.modes.Decide(ctx, i.Signer, changes...); err != nil {
+		return nil, err
 	}
-	for at, mode := range modes[:min(len(modes), len(paths))] {
-		befores[paths[at]] = api.BeforeOf(mode)
+	for _, c := range changes {
+		i.refused.addCauses(values[c.Path].Value, c)
+		if i.collects && c.Before.State != filemode.Present && c.Mode != 0 { // the steps of a rollout see no deleted value
+			c.Sets = true
+		}
 	}
-	return err
+	if i.DryRun || i.collects || i.ahead != nil {
+		return byPath, nil
+	}
+	return byPath, i.refusal()
 }
 
 // reader calls fn for each value of an input.
@@ -115,15 +126,23 @@ func (i *Importer) lookAhead(ctx context.Context, read reader) reader {
 				return err
 			}
 			path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
-			if !i.mayBeRefused(ctx, path, v) {
+			if v.LeftOut != nil || checkWritable(path) != nil {
 				return nil
 			}
-			var content []byte
-			if v.Content != nil { // a hard link has none
-				content, _, _ = batch.ReadValue(v.Content) // the import itself reports an error
+			if selected, _ := i.selects(ctx, v); !selected {
+				return nil
 			}
-			i.ahead[path] = incoming{v, content}
-			size += len(content)
+			value := i.readAhead(path, v)
+			source := i.sourceOf(v)
+			source.Key = value.hasKey
+			if !i.modes.MayRefuse(source) {
+				return nil
+			}
+			if origin, _ := i.originOf(v, path); origin != "" {
+				return nil
+			}
+			i.ahead[path] = value
+			size += len(value.content)
 			if len(i.ahead) < batch.MaxPaths && size <= batch.MaxBytes {
 				return nil
 			}
@@ -133,21 +152,17 @@ func (i *Importer) lookAhead(ctx context.Context, read reader) reader {
 	}
 }
 
-// mayBeRefused reports whether a value is to be imported, and its mode would be refused at a new path or at a public one.
-func (i *Importer) mayBeRefused(ctx context.Context, path string, v *convert.Value) bool {
-	w := modeWrite(v)
-	w.MayClose = i.MakePrivate
-	accepted := func(state filemode.State) bool {
-		return filemode.Decide(w, filemode.Before{State: state}).Refusal == filemode.Accepted
+// readAhead reads a value for lookAhead. The import itself reports an error.
+func (i *Importer) readAhead(path string, v *convert.Value) incoming {
+	if v.Content == nil { // a hard link has none
+		return incoming{Value: v}
 	}
-	if (accepted(filemode.Absent) && accepted(filemode.Present)) || v.LeftOut != nil || checkWritable(path) != nil {
-		return false
+	small, large, _ := batch.ReadValue(v.Content)
+	if large == nil {
+		return newIncoming(v, small)
 	}
-	if selected, _ := i.selects(ctx, v); !selected {
-		return false
-	}
-	origin, _ := i.originOf(v, path)
-	return origin == ""
+	i.largeKeys[path], _ = filemode.ReadsKey(large)
+	return incoming{Value: v, hasKey: i.largeKeys[path]}
 }
 
 func (i *Importer) judgeAhead(ctx context.Context) error {
@@ -172,37 +187,37 @@ func (i *Importer) endLookAhead(ctx context.Context) error {
 	return batch.Unchanged(i.refusal())
 }
 
-// An import takes modes from files, and most of them were not chosen by anyone. It warns where it widens a stored mode, or ignores a
-// mode that the user may expect.
-
-// noteMode collects the warnings about the mode of a put. Content is nil if it is large.
-func (i *Importer) noteMode(path string, v *convert.Value, c modeChange, content []byte) {
-	i.modes.add(path, v, uint32(c.before.Mode), uint32(c.Mode))
-	if c.before == (filemode.Before{}) && filemode.Private(c.Mode) {
-		i.newlyPrivate.add(path, v, uint32(c.Mode), content)
-	}
+// noteMode collects what the user must know about the mode of a put.
+func (i *Importer) noteMode(v *convert.Value, c *batch.ModeChange) {
+	i.modes.Note(c)
+	i.warnings.add(i.modeWarning(v, c, true), c)
 }
 
-// printModes prints all warnings about modes.
+// printModes prints all warnings and notes about modes.
 func (i *Importer) printModes() {
-	i.modes.print(i.User)
-	i.printNewlyPrivate()
+	i.warnings.print(i.User)
+	i.modes.PrintNotes(i.User)
 }
 
-// modeWarning returns what the user must know about the put of a file to a path, or nothing. Old and now are its modes before and after.
-func modeWarning(v *convert.Value, old, now uint32) string {
-	const readWrite = 0o066 // of group and others
+// modeWarning returns a warning if a value gets another mode than the user may expect, or nothing. A checkout gives 0644 to every file,
+// so that mode counts only where the content is unchanged, and a chmod may have been the reason for the import.
+func (i *Importer) modeWarning(v *convert.Value, c *batch.ModeChange, written bool) string {
+	const readOrRun = 0o144
+	old, file := c.Before.Mode, uint16(v.File.Perm())
 	switch {
-	case v.Chosen:
+	case v.Chosen, c.Refusal != filemode.Accepted:
 		return ""
-	case v.File == 0: // the input names the mode, or has none
-		return ""
-	case old != 0 && now&^old&readWrite != 0:
-		return "the mode of the file lets more users read or write the value than before"
-	case v.File.Perm() == 0o777 && now != 0o777:
-		return "the mode 0777 is not imported, since disks without modes give it to every file"
-	case v.FromGit && old&0o111 != 0 && now&0o111 == 0:
+	case old&runBits != 0 && c.Mode&runBits == 0 && c.Source.Drops != 0:
 		return "the mode loses its x bits, since the file is not executable in git"
+	case i.Keep, v.FromGit, c.Source.Drops != 0:
+		return ""
+	case old != 0 && filemode.Widens(old, c.Mode):
+		return "the mode of the file lets more users read or write the value than before"
+	case file == 0o777 && c.Mode != 0o777 && written:
+		return "the mode 0777 is not imported, since disks without modes give it to every file"
+	case filemode.Private(old) && c.Source.Mode&^c.Mode&0o044 != 0,
+		old != 0 && file != 0 && file != 0o777 && !written && !c.Source.Private() && (file^old)&readOrRun != 0:
+		return "the stored mode stays, since only --mode opens a value or takes its x bits"
 	}
 	return ""
 }
@@ -210,31 +225,20 @@ func modeWarning(v *convert.Value, old, now uint32) string {
 // modeWarnings collects the paths of each warning, so that a million files cost one message.
 type modeWarnings map[string]batch.Named
 
-// add notes the put of a value to a path whose mode goes from old to now.
-func (w modeWarnings) add(path string, v *convert.Value, old, now uint32) {
-	text := modeWarning(v, old, now)
+// add notes a warning about a change. The text may be empty.
+func (w modeWarnings) add(text string, c *batch.ModeChange) {
 	if text == "" {
 		return
 	}
 	paths := w[text]
-	if old != now {
-		path = fmt.Sprintf("%s (%04o to %04o)", path, old, now)
+	switch {
+	case c.Before.Mode != c.Mode:
+		paths.Add(fmt.Sprintf("%s (%04o to %04o)", c.Path, c.Before.Mode, c.Mode))
+	case c.Mode != 0:
+		paths.Add(fmt.Sprintf("%s (%04o)", c.Path, c.Mode))
+	default:
+		paths.Add(c.Path)
 	}
-	paths.Add(path)
-	w[text] = paths
-}
-
-// addUnchanged notes a file that is not written, if a chmod may have been meant to change who reads or runs it.
-func (w modeWarnings) addUnchanged(path string, v *convert.Value, stored uint32) {
-	const text = "the stored mode stays, since the file has one that a umask gives to every new file"
-	const readOrRun = 0o144
-	file := uint32(v.File.Perm())
-	usual := file == 0o644 || file == 0o664 || file == 0o775 || file == 0o666&^Umask()
-	if v.Chosen || v.FromGit || v.Shelter.Closed.Private() || !usual || stored == 0 || (file^stored)&readOrRun == 0 {
-		return
-	}
-	paths := w[text]
-	paths.Add(fmt.Sprintf("%s (%04o, not %04o)", path, stored, file))
 	w[text] = paths
 }
 

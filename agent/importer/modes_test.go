@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/filemode"
 )
@@ -25,18 +26,18 @@ func TestImportWidensNoModeInSilence(t *testing.T) {
 		{"chmod +x", 0o755, false, 0o644, 0o755, ""},
 		{"chmod +x under the umask 002", 0o775, false, 0o644, 0o755, ""},
 		{"a private script under the umask 002", 0o775, false, 0o700, 0o700, ""},
-		{"chmod 755 of a key", 0o755, false, 0o600, 0o755, "more users"},
+		{"chmod 755 of a key", 0o755, false, 0o600, 0o700, "stored mode stays"},
+		{"chmod o+w", 0o646, false, 0o644, 0o646, "more users"},
 		{"chmod 600", 0o600, false, 0o644, 0o600, ""},
 		{"a new file in git", 0o664, true, 0, 0, ""},
 		{"a new script in git", 0o775, true, 0, 0o755, ""},
-		{"a script from git by an earlier release", 0o775, true, 0o775, 0o755, ""},
+		{"a script from git by an earlier release", 0o775, true, 0o775, 0o775, ""},
 		{"chmod +x of a private file in git", 0o775, true, 0o640, 0o750, ""},
 		{"chmod -x in git", 0o664, true, 0o755, 0o644, "loses its x bits"},
 		{"a key in git", 0o664, true, 0o600, 0o600, ""},
 	} {
-		v := &convert.Value{File: c.file, FromGit: c.git}
-		got := uint32(filemode.Decide(modeWrite(v), filemode.Before{State: filemode.Present, Mode: uint16(c.old)}).Mode)
-		warning := modeWarning(v, c.old, got)
+		mode, warning := decided(&convert.Value{File: c.file, FromGit: c.git}, c.old, true)
+		got := uint32(mode)
 		if got != c.want || !strings.Contains(warning, c.warning) || (warning == "") != (c.warning == "") {
 			t.Errorf("%s: %04o with the warning %q, want %04o and %q", c.name, got, warning, c.want, c.warning)
 		}
@@ -54,14 +55,21 @@ func TestImportWarnsOfAChmodThatChangesNothing(t *testing.T) {
 		{"chmod -x", convert.Value{File: 0o644}, 0o755, true},
 		{"no stored mode", convert.Value{File: 0o644}, 0, false},
 		{"another umask", convert.Value{File: 0o664}, 0o644, false},
-		{"--mode", convert.Value{File: 0o644, Chosen: true}, 0o600, false},
+		{"--mode", convert.Value{File: 0o644, Chosen: true, Mode: new(uint32(0o600))}, 0o600, false},
 		{"a key in git", convert.Value{File: 0o664, FromGit: true}, 0o600, false},
 		{"no file", convert.Value{}, 0o600, false},
 	} {
-		w := modeWarnings{}
-		w.addUnchanged("/a", &c.value, c.stored)
-		if (len(w) > 0) != c.warns {
-			t.Errorf("%s: %v", c.name, w)
+		if _, warning := decided(&c.value, c.stored, false); (warning != "") != c.warns {
+			t.Errorf("%s: %q", c.name, warning)
 		}
 	}
+}
+
+// decided returns the mode that an import with --make-private gives a path that has a value, and its warning.
+func decided(v *convert.Value, old uint32, written bool) (uint16, string) {
+	i := &Importer{}
+	c := &batch.ModeChange{Source: i.sourceOf(v), Before: filemode.Before{State: filemode.Present, Mode: uint16(old)}}
+	c.Source.MakePrivate = true
+	c.Decision = filemode.Decide(c.Source, c.Before)
+	return c.Mode, i.modeWarning(v, c, written)
 }

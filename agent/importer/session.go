@@ -52,7 +52,6 @@ type Waiter interface {
 // User is told what an import does.
 type User interface {
 	batch.Reporter
-	Quiet() bool                       // reports whether notes are dropped
 	Show(result any, text func())      // prints the result as data, or calls text
 	LeftOut(name string, reason error) // names a file that makes the import incomplete
 	// ShowProgress shows the steps until end is called. Count is costly, and nil for a stream.

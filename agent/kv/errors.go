@@ -7,6 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/crdtstore"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 )
 
@@ -40,6 +41,9 @@ func ErrorOf(err error) *api.Error {
 	}
 	if unknown, ok := errors.AsType[*crdtstore.UnknownError](err); ok {
 		return unknownError(unknown, err)
+	}
+	if errors.Is(err, filemode.ErrWouldClose) || errors.Is(err, filemode.ErrGainsKey) {
+		return api.WouldExpose(err)
 	}
 	for _, e := range storeErrors {
 		if errors.Is(err, e.is) {

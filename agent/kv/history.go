@@ -10,6 +10,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 )
 
@@ -90,13 +91,13 @@ func (l *Labels) past(i *crdtstore.Item) *apiv1.Entry {
 }
 
 // Restore writes the value of an earlier version again, as a new version. The old mode comes back too, unless it would let more users
-// read the value than the current mode does. The value keeps its expiry.
+// read the value than the current mode does. A private version is refused at a public path. The value keeps its expiry.
 func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreRequest]) (*connect.Response[apiv1.WriteResponse], error) {
 	path := r.Msg.GetPath()
 	if r.Msg.GetVersion() == "" {
 		return nil, BadRequest("name a version")
 	}
-	op := crdtstore.Op{Path: path, Narrow: true}
+	op := crdtstore.Op{Path: path, Narrow: true, Restores: true}
 	var err error
 	op.IfVersion, err = PreconditionOf(r.Msg.GetIfVersion(), false)
 	if err != nil {
@@ -117,6 +118,14 @@ func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreR
 			return nil, err
 		}
 		defer op.Upload.Close()
+		if !filemode.Private(item.Mode) {
+			value := s.Store.Content(&item)
+			defer value.Close() //nolint:errcheck // read only
+			op.Upload.Key.Found, err = filemode.ReadsKey(value)
+		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	return Respond(s.write(ctx, []crdtstore.Op{op}))
 }

@@ -51,7 +51,7 @@ func (s *Service) Clock(ctx context.Context, r *connect.Request[apiv1.ClockReque
 	case !withStates || !r.Msg.GetCheckRights():
 		return connect.NewResponse(answer), nil
 	}
-	modes, err := s.Store.ModesOf(ctx, r.Msg.GetPaths())
+	modes, err := s.Store.ModesOf(ctx, r.Msg.GetPaths(), api.KeyedPaths(r.Header().Get(api.KeysHeader), r.Msg.GetPaths())...)
 	for i, before := range modes {
 		answer.Modes = append(answer.Modes, uint32(before.Mode))
 		if withStates {

@@ -19,7 +19,7 @@ type Store interface {
 	WriteEach(ctx context.Context, writes [][]crdtstore.Op) []crdtstore.Written
 	RelayIf(ctx context.Context, w *record.Write, entries [][]byte, conditions []crdtstore.Op) (record.Version, error)
 	HLCFor(paths []string) (record.HLC, error)
-	ModesOf(ctx context.Context, paths []string) ([]filemode.Before, error)
+	ModesOf(ctx context.Context, paths []string, keyed ...string) ([]filemode.Before, error)
 	Upload(ctx context.Context, path string, r io.Reader) (*crdtstore.Upload, error)
 	ValueLimit() int64
 	Reuse(i *crdtstore.Item) (*crdtstore.Upload, error)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"syncagent/agent/importer"
 	"syncagent/internal/text/usertext"
 	"syncagent/test/process"
 )
@@ -49,7 +48,6 @@ func TestMain(m *testing.M) {
 		syscall.Umask(0o022) // many users have 002, and triggers that a group may write are refused
 	}
 	_ = os.Setenv("GORACE", quickExit) // for the commands that tests run
-	_ = importer.Umask()               // later, other tests would make files with the mask that it sets
 	testscript.Main(m, map[string]func(){"syncagent": main, "runner": runnerMain, "withoutfamily": withoutFamily})
 }
 

@@ -12,6 +12,9 @@ const Default = 0o644
 // The zero value lets everybody through. The store has no modes for directories, so their protection has to go into the value's mode.
 type Closed uint16
 
+// OwnerOnly shuts out the group and all others.
+const OwnerOnly Closed = 0o077
+
 // Enter returns who is shut out of a directory with the mode dir, if c is who cannot reach its parent.
 func (c Closed) Enter(dir fs.FileMode) Closed {
 	if dir&0o010 == 0 {

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 )
 
-// This file is the writer's end of one rule: access never widens on the way from the source to the disk, and narrows only where
-// somebody has asked for that. Where both cannot hold, the write is refused. The store, signing clients and imports all call Decide.
+// This file has the one rule for writes: a new path takes the side of its source, public or private, and an existing path keeps its
+// side. Only a named mode or Write.MakePrivate changes it. The store, signing clients and all commands call Decide.
 
 // State says whether a path has a value, as far as the writer can tell.
 type State uint8
@@ -20,132 +20,164 @@ const (
 	Unsynced              // the writer's host is new, and has not received the versions of other hosts yet
 )
 
-// Before is a path before a write.
+// Before is a path before a write. The zero value is a new path.
 type Before struct {
 	State State
-	Mode  uint16 // of its last value, even if that is deleted; 0: none, or Unknown
+	Mode  uint16 // of its last value, even if that is deleted; 0: none, or not known
+	Ended bool   // the path is Absent, and its deleted or expired value is still on record
+
+	// Keyless says that the last value is known to have no private key. Finding that out costs a read, so it is set only for a public
+	// path whose new value has a key.
+	Keyless bool
 }
 
-// Write is everything about a put that bears on the mode. The zero value is a put that names no mode.
+func (b Before) known() bool  { return b.State == Absent || b.State == Present }
+func (b Before) exists() bool { return b.State == Present || b.Ended || b.Mode != 0 }
+
+// Public reports whether the path exists, and other users may read it.
+func (b Before) Public() bool { return b.exists() && !Private(b.Mode) }
+
+// Origin says who has chosen the mode of a write.
+type Origin uint8
+
+// The origins.
+const (
+	Found   Origin = iota // nobody is known to: it is the mode of a file, or there is none
+	Unclear               // like Found, and only an accident may keep other users from the file: a checkout's umask, or mktemp -d
+	Stored                // the author of the value that is copied, restored or imported from an export
+	Named                 // the user, for this write
+)
+
+// Write is everything about a put that bears on the mode. The zero value is a put from a pipe.
 type Write struct {
-	Named  bool   // the user has named Mode
-	Mode   uint16 // 0: none
-	Narrow bool   // the path keeps its mode if Mode would let more users read or write; for restores
-	Key    bool   // the value has a private key, see HasKey
+	Origin     Origin
+	Mode       uint16 // that the source asks for; 0: none, so the path keeps its own unless the origin is Named
+	Closed     Closed // who cannot read the source, whatever Mode says. It decides the side, and narrows no private path
+	Executable bool   // whoever may read the value may run it
+	Drops      uint16 // the bits that the path loses, since git says that the file lacks them
+	Key        bool   // the value has a private key, see HasKey
 
-	// Offered is the public mode of a file, such as 0755, from a mirror that sees no value at the path. Nobody has named it.
-	Offered uint16
-
-	// The rest is for imports.
-	Listed     uint16      // the mode that an export records for the value
-	Fallback   uint16      // the mode of a secret, or of a value from a private file, whose path has none
-	File       fs.FileMode // the mode of the file, which a umask may have chosen
-	Umask      fs.FileMode // of the importing user
-	FromGit    bool        // File comes from git, which records only whether a file is executable
-	Closed     Closed      // by the subdirectories of the source
-	PrivateTop bool        // other users cannot enter the top directory, which is also true of every mktemp -d
-	MayClose   bool        // the user agrees that a public value becomes private
+	Narrow      bool // Mode does not count if it would let more users read or write; for restores
+	MakePrivate bool // the user agrees that a public path becomes private
 }
 
-// Refusal is the reason why a write must name a mode.
+// OfFile returns the write of a file. The modes that every new file has ask for nothing: see Of.
+func OfFile(file fs.FileMode) Write {
+	if file.Perm() == 0o775 {
+		return Write{Executable: true}
+	}
+	return Write{Mode: Of(file, 0)}
+}
+
+// Private reports whether other users cannot read the source.
+func (w Write) Private() bool { return Private(w.Mode) || w.Closed.Private() }
+
+// Keep returns the write for a source whose modes mean nothing, apart from the x bit. That is `--mode keep`.
+func (w Write) Keep() Write {
+	return Write{Executable: w.runs(), Drops: w.Drops, Key: w.Key, MakePrivate: w.MakePrivate}
+}
+
+func (w Write) runs() bool { return (w.Executable || w.Mode&0o100 != 0) && w.Drops&0o100 == 0 }
+
+// Refusal is the reason why a write needs a flag.
 type Refusal uint8
 
 // The refusals.
 const (
 	Accepted    Refusal = iota
-	ModeUnknown         // the version before may be private, or a key may replace a public one
-	TopPrivate          // a new value would be public, and only the top directory protects its file
-	WouldClose          // a public value would become private
+	ModeUnknown         // the side of the path is not known
+	SideUnclear         // the path is new, and the side of its source is Unclear
+	WouldClose          // the path is public, and its source is private
+	GainsKey            // the path is public, and its value gains a private key
 )
 
-// ErrUnknown is the refusal ModeUnknown as an error.
-var ErrUnknown = errors.New("the write names no mode, and this host cannot know whether the version before it is private")
+// The refusals that a store can meet, as errors.
+var (
+	ErrUnknown    = errors.New("the write names no mode, and this host cannot know whether the version before it is private")
+	ErrWouldClose = errors.New("the path is public, and the source of its new value is private")
+	ErrGainsKey   = errors.New("the path is public, and its new value has a private key")
+	errUnclear    = errors.New("the path is new, and its file may be private only by accident")
+)
+
+// Err returns the refusal as an error, and nil for Accepted.
+func (r Refusal) Err() error {
+	return [...]error{ModeUnknown: ErrUnknown, SideUnclear: errUnclear, WouldClose: ErrWouldClose, GainsKey: ErrGainsKey}[r]
+}
 
 // Decision is the outcome of a write.
 type Decision struct {
-	Mode    uint16 // of the path afterwards; 0: none
+	Mode    uint16 // of the path afterwards; 0: none. With a refusal, it is the mode that MakePrivate would give
 	Sets    bool   // the write must carry Mode; otherwise it keeps what the path has by then
 	Refusal Refusal
 }
 
 // Decide returns the mode that a write gives its path.
 func Decide(w Write, before Before) Decision {
-	if w.Named || w.Narrow {
-		return w.named(before)
+	closes := Private(w.Mode) && before.Public()
+	if w.Narrow && Widens(before.Mode, w.Mode) && !closes {
+		w.Origin, w.Mode = Found, 0
 	}
-	old := before.Mode
-	own := w.own(old)
-	mode := cmp.Or(own, old)
-	switch {
-	case Private(old): // a directory does not take away what the path grants to its group
-		mode &^= uint16(w.Closed) &^ old
-	case w.Closed.Private():
-		mode = w.Closed.Limit(mode)
-	}
-	d := Decision{Mode: mode, Sets: own != 0 || mode != old}
-	newKey := w.Key && before.State != Present && old == 0
-	switch {
-	case Private(mode) && before.State == Present && !Private(old) && !w.MayClose:
-		d.Refusal = WouldClose
-	case Private(mode), w.Listed != 0:
-	case before.State == Unknown, newKey && before.State == Unsynced:
-		d.Refusal = ModeUnknown
-	case newKey:
-		d = Decision{Mode: 0o600 | mode&0o100, Sets: true}
-	case w.PrivateTop && before.State != Present:
-		d.Refusal = TopPrivate
-	}
-	return d
-}
-
-// named is Decide for a write that names its mode, or restores a version.
-func (w Write) named(before Before) Decision {
-	if w.Named && (!w.Narrow || !Widens(before.Mode, w.Mode)) {
+	if w.Origin == Named {
 		return Decision{Mode: w.Mode, Sets: true}
 	}
-	if before.State == Unknown {
-		return Decision{Refusal: ModeUnknown}
+	mode, refusal := w.side(before)
+	if w.MakePrivate && Private(mode) {
+		refusal = Accepted
 	}
-	return Decision{Mode: before.Mode}
+	if w.runs() && mode&0o111 == 0 {
+		mode = cmp.Or(mode, Default)
+		mode |= (mode & 0o444) >> 2
+	}
+	mode = cmp.Or(mode&^w.Drops, mode) // no bits at all would stand for the default
+	return Decision{Mode: mode, Sets: mode != before.Mode, Refusal: refusal}
+}
+
+// side returns the mode of the path apart from its x bits, and the refusal that applies without MakePrivate.
+func (w Write) side(before Before) (uint16, Refusal) {
+	switch {
+	case !before.known():
+		mode, _ := w.atNewPath()
+		return mode, ModeUnknown
+	case Private(before.Mode):
+		return w.atPrivatePath(before.Mode), Accepted
+	case !before.exists():
+		return w.atNewPath()
+	case w.Private():
+		return w.Closed.Limit(cmp.Or(w.Mode, before.Mode)), WouldClose
+	case w.Key && before.Keyless:
+		return keyMode, GainsKey
+	}
+	return cmp.Or(w.Mode, before.Mode), Accepted
+}
+
+// keyMode is the mode of a private key from a public source.
+const keyMode = 0o600
+
+// atNewPath returns the side of the source. A key is private, unless somebody has stored it with a public mode.
+func (w Write) atNewPath() (uint16, Refusal) {
+	chosen := w.Origin == Stored && w.Mode != 0
+	switch {
+	case w.Private() && w.Origin == Unclear && !w.Key:
+		return w.Closed.Limit(w.Mode), SideUnclear
+	case w.Private():
+		return w.Closed.Limit(w.Mode), Accepted
+	case w.Key && !chosen:
+		return keyMode, Accepted
+	case w.Origin == Unclear:
+		return OwnerOnly.Limit(w.Mode), SideUnclear
+	}
+	return w.Mode, Accepted
+}
+
+// atPrivatePath returns a mode by which nobody gains access. A stricter source narrows the path.
+func (w Write) atPrivatePath(old uint16) uint16 {
+	if !Private(w.Mode) {
+		return old
+	}
+	granted := 0o700 | old | (old&0o044)>>2 // the owner has all rights, and a reader may run the file
+	return cmp.Or(w.Mode&granted, old)
 }
 
 // Widens reports whether a change of mode may let more users read or write a file. A path without a mode grants nothing for sure,
 // because each mirror has its own default.
 func Widens(from, to uint16) bool { return cmp.Or(to, Default)&^from&0o066 != 0 }
-
-// own returns the mode that the source has for a path with the mode old, or 0. Nobody has chosen the modes of most files, so those
-// do not count where they would let more users at a value.
-func (w Write) own(old uint16) uint16 {
-	mode := Of(w.File, 0)
-	switch {
-	case w.Listed != 0:
-		return w.Listed
-	case w.Offered != 0 && Private(old):
-		return withExecutable(old, w.Offered&0o100 != 0)
-	case w.Offered != 0:
-		return w.Offered
-	case w.Fallback != 0 && old == 0:
-		return w.Fallback
-	case w.FromGit && old != 0:
-		return withExecutable(old, w.File&0o100 != 0)
-	case w.File == 0o775:
-		return Of(w.File, old)
-	case mode == uint16(0o666&^w.Umask) && old != 0 && mode&^old != 0: // a strict umask counts, unless the path is stricter
-		return 0
-	}
-	return mode
-}
-
-// withExecutable returns a mode that lets its readers run the file, or nobody.
-func withExecutable(mode uint16, executable bool) uint16 {
-	if mode == 0o775 { // the umask of git, as earlier releases stored it
-		mode = 0o755
-	}
-	switch {
-	case !executable:
-		return mode &^ 0o111
-	case mode&0o111 == 0:
-		return mode | mode&0o444>>2
-	}
-	return mode
-}

@@ -605,12 +605,12 @@ type PathMode_State int32
 
 const (
 	PathMode_STATE_UNSPECIFIED PathMode_State = 0
-	// The path is new, deleted or expired. A private key that names no mode and keeps none has to get 0600.
+	// The path is new, deleted or expired. A private key that names no mode has to get 0600 at a new path.
 	PathMode_STATE_ABSENT  PathMode_State = 1
 	PathMode_STATE_PRESENT PathMode_State = 2
 	// The version before is hidden, missing or erased, so a put has to name a mode.
 	PathMode_STATE_UNKNOWN PathMode_State = 3
-	// The agent is new, and knows no version of the path yet. A private key has to name a mode.
+	// The agent is new, and knows no version of the path yet, so a put has to name a mode.
 	PathMode_STATE_UNSYNCED PathMode_State = 4
 )
 
@@ -1301,7 +1301,8 @@ type PutRequest struct {
 	// At most 256 KiB; Upload writes larger ones.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// Permission bits of files made of it, 1 to 0777. Absent: the path keeps those that it has, or had before it was deleted
-	// or expired; if the agent cannot find them out, the code is mode_unknown. A PEM or OpenSSH private key at a new path gets 0600.
+	// or expired; if the agent cannot find them out, the code is mode_unknown. A private key gets 0600 at a new path,
+	// and mode_unknown at a public path whose value has none.
 	Mode *uint32 `protobuf:"varint,3,opt,name=mode,proto3,oneof" json:"mode,omitempty"`
 	// Types that are valid to be assigned to Expiry:
 	//
@@ -3349,7 +3350,12 @@ type PathMode struct {
 	// 0: none.
 	Mode uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
 	// Only between members: the newest version that the answering host knows.
-	Version       string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// With STATE_ABSENT: the path is not new. Its value is deleted or has expired, and the path keeps its side, public or private.
+	Ended bool `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	// The path is public and its value has no private key, so a put with a key has to name a mode. Clock says so only for the paths
+	// whose positions, from 0 and with commas, are in the header Syncagent-Keys.
+	Keyless       bool `protobuf:"varint,5,opt,name=keyless,proto3" json:"keyless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3403,6 +3409,20 @@ func (x *PathMode) GetVersion() string {
 		return x.Version
 	}
 	return ""
+}
+
+func (x *PathMode) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+func (x *PathMode) GetKeyless() bool {
+	if x != nil {
+		return x.Keyless
+	}
+	return false
 }
 
 type RelayRequest struct {
@@ -16826,11 +16846,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"path_modes\x18\x05 \x03(\v2\x16.syncagent.v1.PathModeR\tpathModes\x12\x1f\n" +
 	"\vvalue_limit\x18\x06 \x01(\x03R\n" +
-	"valueLimit\"\xd8\x01\n" +
+	"valueLimit\"\x88\x02\n" +
 	"\bPathMode\x122\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1c.syncagent.v1.PathMode.StateR\x05state\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\"j\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\bR\x05ended\x12\x18\n" +
+	"\akeyless\x18\x05 \x01(\bR\akeyless\"j\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_ABSENT\x10\x01\x12\x11\n" +

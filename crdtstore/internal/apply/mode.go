@@ -13,13 +13,19 @@ import (
 // NoMode in Op.Mode stands for no permission bits: a mirror uses its default.
 const NoMode = 0xffff
 
-// ErrAskMode refuses a write until Op.Before is set: other hosts may know the mode that a put keeps.
+// ErrAskMode refuses a write until Op.Before is set, which takes too long for a turn: other hosts may know the mode that a put keeps, or
+// the old value has to be searched for a private key.
 var ErrAskMode = errors.New("the mode of the version before is not known here")
 
 // KeepsMode reports whether the result of the operation depends on the mode that its path has.
 func (op *Op) KeepsMode() bool { return !op.Delete && (op.Mode == 0 || op.Narrow || op.offersMode()) }
 
-// offersMode reports whether Mode is filemode.Write.Offered. A mirror sends a mode such as 0644 only after a chmod, which names it.
+// HasKey reports whether the value has a private key.
+func (op *Op) HasKey() bool {
+	return filemode.HasKey(op.Value) || (op.Upload != nil && op.Upload.Key.Found)
+}
+
+// offersMode reports whether Mode is that of a published file, which nobody has named. A mirror sends a mode such as 0644 only after a chmod, which names it.
 func (op *Op) offersMode() bool {
 	seesNoValue := op.Mirrored && !op.Past && op.IfVersion != nil && op.IfVersion.IsZero()
 	return seesNoValue && op.Mode != NoMode && op.Mode&0o004 != 0 && filemode.Of(fs.FileMode(op.Mode), 0) == op.Mode
@@ -27,15 +33,15 @@ func (op *Op) offersMode() bool {
 
 // modeWrite returns what the operation says about its mode.
 func (op *Op) modeWrite() filemode.Write {
-	w := filemode.Write{Named: op.Mode != 0, Narrow: op.Narrow}
+	w := filemode.Write{Narrow: op.Narrow, Key: op.KeepsMode() && !op.Past && op.HasKey()}
 	if op.Mode != NoMode {
 		w.Mode = op.Mode
 	}
-	if op.offersMode() {
-		w = filemode.Write{Offered: op.Mode}
-	}
-	if !w.Named && !op.Past {
-		w.Key = filemode.HasKey(op.Value) || (op.Upload != nil && op.Upload.Key.Found)
+	switch {
+	case op.Restores:
+		w.Origin = filemode.Stored
+	case op.Mode != 0 && !op.offersMode():
+		w.Origin = filemode.Named
 	}
 	return w
 }
@@ -69,9 +75,18 @@ func (t *Turn) setMode(op *Op, made *madeEntry, p *pathState, r *view.Rules) err
 	if err != nil {
 		return err
 	}
+	switch {
+	case noFile:
+		in.Ended = false
+	case !made.mode.Key || !in.Public():
+	case op.Before == nil:
+		return ErrAskMode
+	default:
+		in.Keyless = op.Before.Keyless || !op.Before.Public() // if it has become public since, nobody has searched it
+	}
 	d := filemode.Decide(made.mode, in.Before)
-	if d.Refusal != filemode.Accepted {
-		return fmt.Errorf("%s: %w", op.Path, filemode.ErrUnknown)
+	if err := d.Refusal.Err(); err != nil {
+		return fmt.Errorf("%s: %w", op.Path, err)
 	}
 	if d.Mode != made.Mode {
 		made.Mode = d.Mode

@@ -31,7 +31,9 @@ type Op struct {
 	Mirrored bool
 	// Narrow keeps the path's mode if Mode would let more users read or write the mirrored file.
 	Narrow bool
-	// Before is set by the store: what other hosts have said of the path's mode.
+	// Restores, beside Narrow, says that Mode is that of an earlier version. Nobody has named it, so it closes no public path.
+	Restores bool
+	// Before is set by the store, after ErrAskMode.
 	Before *filemode.Before
 	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.
 	Past bool

@@ -14,6 +14,7 @@ type Inherited struct {
 	Latest record.Version // the version that decides; zero if there is none
 	Ask    bool           // a host with other rights or more history may know better
 	Found  bool           // lower slots cannot change the result
+	Last   *Slot          // the put that has the mode, if this agent holds it
 }
 
 // Inherit finds the mode that a put keeps: that of the last put, even if the path was deleted since or has expired. The mode ends with
@@ -40,9 +41,11 @@ func Inherit(slots []*Slot, r *Rules, read Reader, erased bool) (Inherited, erro
 		in.Found = true
 		switch {
 		case held && s.State != Lost:
-			in.Mode = s.Mode
+			in.Mode, in.Last = s.Mode, s
 			if deleted == nil && s.Visible(r.Now) {
 				in.State = filemode.Present
+			} else {
+				in.Ended = true
 			}
 		case deleted == nil, erased:
 			in.State, in.Ask = filemode.Unknown, true

@@ -183,7 +183,8 @@ type KVClient interface {
 	// Wait returns when enough agents have reached the requested stage of a write, when no other agent can reach it, or when the
 	// time is over. Too few agents are no error: the answer shows the progress of each.
 	Wait(context.Context, *connect.Request[v1.WaitRequest]) (*connect.Response[v1.WaitResponse], error)
-	// Restore writes the value, mode and expiry of a version from History again, as a new version.
+	// Restore writes the value, mode and expiry of a version from History again, as a new version. It never widens the mode, and
+	// refuses a private version at a public path with mode_unknown.
 	Restore(context.Context, *connect.Request[v1.RestoreRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Clock gives the time to sign a write of these paths with: it is above everything that this agent knows of them.
 	Clock(context.Context, *connect.Request[v1.ClockRequest]) (*connect.Response[v1.ClockResponse], error)
@@ -436,7 +437,8 @@ type KVHandler interface {
 	// Wait returns when enough agents have reached the requested stage of a write, when no other agent can reach it, or when the
 	// time is over. Too few agents are no error: the answer shows the progress of each.
 	Wait(context.Context, *connect.Request[v1.WaitRequest]) (*connect.Response[v1.WaitResponse], error)
-	// Restore writes the value, mode and expiry of a version from History again, as a new version.
+	// Restore writes the value, mode and expiry of a version from History again, as a new version. It never widens the mode, and
+	// refuses a private version at a public path with mode_unknown.
 	Restore(context.Context, *connect.Request[v1.RestoreRequest]) (*connect.Response[v1.WriteResponse], error)
 	// Clock gives the time to sign a write of these paths with: it is above everything that this agent knows of them.
 	Clock(context.Context, *connect.Request[v1.ClockRequest]) (*connect.Response[v1.ClockResponse], error)

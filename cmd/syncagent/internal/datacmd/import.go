@@ -78,8 +78,8 @@ FILE or "-" is a tar file, or an export of syncagent, Consul, etcd, Kubernetes o
 	cmd.Flags().StringArrayVar(&o.Include, "include", nil, "import only what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringArrayVar(&o.Exclude, "exclude", nil, "leave out what matches `PATTERN`; may be repeated")
 	cmd.Flags().StringVar(&o.format, "format", "", "`FORMAT` of the input: "+oneOf(importFormats)+" (default: detected)")
-	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600; default removes the stored mode")
-	writer.AddMakePrivateFlag(cmd, &o.Options)
+	cmd.Flags().StringVar(&o.mode, "mode", "", "give all values the permission bits `MODE`, such as 0600; keep ignores the modes of the files; default removes the stored mode")
+	writer.AddMakePrivateFlag(cmd, &o.ModeFlags)
 	env.CompleteFlag(cmd, "format", cobra.FixedCompletions(importFormats, cobra.ShellCompDirectiveNoFileComp))
 	o.write.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("watch", "dry-run")
@@ -97,7 +97,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	if err := cmp.Or(o.preview.Check(env), err); err != nil {
 		return err
 	}
-	o.Mode = mode
+	o.Mode, o.Keep = mode, o.mode == writer.KeepMode
 	if !o.Delete {
 		env.Ignored("only --delete needs to know that the input is complete", "trust-pipe")
 	}

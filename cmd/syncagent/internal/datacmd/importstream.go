@@ -14,6 +14,7 @@ import (
 type stream struct {
 	env     *cli.Env
 	format  string // empty: it is detected
+	name    string // of its file; empty for standard input
 	private uint16 // the convert.Value.FromPrivate of its values
 	hidden  bool   // their Hidden
 
@@ -32,7 +33,10 @@ func openStream(env *cli.Env, name string, o *importOptions) (importer.Input, er
 		return importer.Input{}, err
 	}
 	s := &stream{env: env, format: o.format, private: privateMode(name), hidden: o.inPrivateDir(name), preview: o.DryRun}
-	in := importer.Input{Read: s.read, Names: s.readAhead, Check: s.check, Close: from.Close}
+	if name != "-" {
+		s.name = name
+	}
+	in := importer.Input{Read: s.read, Names: s.readAhead, Check: s.readAhead, Close: from.Close}
 	file, seeks := from.(io.ReadSeeker)
 	if seeks {
 		s.file = file
@@ -85,24 +89,16 @@ func (s *stream) marking(fn func(*convert.Value) error) func(*convert.Value) err
 	return func(v *convert.Value) error {
 		if !v.Recorded {
 			v.FromPrivate, v.Hidden = s.private, s.hidden
+			v.OnDisk = s.name
 		}
 		return fn(v)
 	}
 }
 
-// readAhead implements importer.Input.Names.
+// readAhead implements importer.Input.Names and Check.
 func (s *stream) readAhead(fn func(*convert.Value) error) error {
 	values, err := s.open(true)
 	if err == nil {
-		err = values.Read(s.marking(fn))
-	}
-	return s.unlessFull(err)
-}
-
-// check implements importer.Input.Check.
-func (s *stream) check(fn func(*convert.Value) error) error {
-	values, err := s.open(true)
-	if err == nil && (!values.Whole || values.Secrets || s.private != 0) { // private values may be refused
 		err = values.Read(s.marking(fn))
 	}
 	return s.unlessFull(err)

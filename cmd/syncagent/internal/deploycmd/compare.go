@@ -141,6 +141,7 @@ func (v *values) rehearse(ctx context.Context, s importer.Session, differ import
 var asSettings = strings.NewReplacer(
 	"add --follow-links", "set follow_links: true",
 	"add --make-private", "set make_private: true",
+	"add --mode keep", "set `mode: keep`",
 	"add --exclude ", "add to exclude: ",
 )
 

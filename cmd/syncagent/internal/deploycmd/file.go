@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/gitindex"
 	"syncagent/internal/text/lazyregexp"
 )
 
@@ -94,12 +95,13 @@ func (f *file) complete() error {
 		return fmt.Errorf("%d directories, the limit is %d", len(f.Directories), maxDirectories)
 	}
 	f.Policy, f.Services = f.beside(f.Policy), f.beside(f.Services)
+	git := &gitindex.Checkouts{}
 	for n, d := range f.Directories {
 		if d == nil || d.Dir == "" || d.Prefix == "" {
 			return fmt.Errorf("directories[%d] needs dir and prefix", n)
 		}
 		d.Dir = f.beside(d.Dir)
-		if err := d.complete(); err != nil {
+		if err := d.complete(git); err != nil {
 			return fmt.Errorf("directories[%d]: %w", n, err)
 		}
 	}
@@ -118,7 +120,7 @@ func (f *file) beside(name string) string {
 	return name
 }
 
-func (d *directory) complete() (err error) {
+func (d *directory) complete(git *gitindex.Checkouts) (err error) {
 	d.Prefix, err = record.CleanPrefix(d.Prefix)
 	if err != nil {
 		return err
@@ -130,7 +132,8 @@ func (d *directory) complete() (err error) {
 	if err != nil {
 		return err
 	}
-	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, MakePrivate: d.MakePrivate, FollowLinks: d.FollowLinks}
+	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, FollowLinks: d.FollowLinks, FollowsGit: true, Git: git}
+	d.options.MakePrivate, d.options.Keep = d.MakePrivate, d.Mode == writer.KeepMode
 	d.options.Mode, err = writer.ParseMode("mode", d.Mode)
 	return err
 }

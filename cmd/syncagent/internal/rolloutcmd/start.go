@@ -53,7 +53,7 @@ stored. If a host that took no part in the steps then refuses them, they stay, a
 	f.BoolVar(&o.input.Delete, "delete", false, "also delete the paths below PREFIX that are not in DIR")
 	f.BoolVarP(&o.input.Yes, "yes", "y", false, "with --delete, continue even if DIR seems to be at the wrong depth")
 	f.BoolVarP(&o.dryRun, "dry-run", "n", false, "print what would change, but change nothing")
-	writer.AddMakePrivateFlag(cmd, &o.input)
+	writer.AddModeFlags(cmd, &o.input.ModeFlags)
 	o.preview.AddFlags(cmd)
 	o.addFlags(cmd)
 	cli.GroupFlags(cmd, "a preview", "dry-run", "diff", "reveal")

@@ -14,16 +14,17 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
 	"syncagent/internal/text/lazyregexp"
 	"syncagent/internal/text/shell"
 )
 
-// setMode sets the permission bits of a put, such as 0600. Empty keeps the mode of the path, "default" removes it. The error does not
-// quote s: if arguments are in the wrong order, s may be a secret.
+// setMode sets the permission bits of a put, such as 0600. Empty and "keep" name none, and "default" removes that of the path.
+// The error does not quote s: if arguments are in the wrong order, s may be a secret.
 func setMode(r *apiv1.PutRequest, s string) error {
 	r.DefaultMode = s == "default"
-	if s == "" || r.DefaultMode {
+	if s == "" || s == writer.KeepMode || r.DefaultMode {
 		return nil
 	}
 	if err := api.CheckDecimalMode(s); err != nil {

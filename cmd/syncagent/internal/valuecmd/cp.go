@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
@@ -15,6 +16,7 @@ import (
 
 type copyOptions struct {
 	writer.Options
+	modes            batch.ModeFlags
 	recursive, force bool
 	move             bool
 	split            bool // the command may make several writes
@@ -59,6 +61,7 @@ func copyCommand(env *cli.Env, o *copyOptions, cmd *cobra.Command) *cobra.Comman
 	cmd.RunE = cli.RunWith(env, runCopy, o)
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "include all paths at and below the prefix")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "overwrite targets that have a value")
+	writer.AddModeFlags(cmd, &o.modes)
 	o.AddKeyFlag(cmd)
 	o.AddWaitFlags(env, cmd)
 	return cmd
@@ -102,9 +105,9 @@ func (o copyOptions) places(source, target string) (from, to string, err error) 
 	return from, to, nil
 }
 
-// putLike returns a put without a value, with the mode and expiry of an entry. Without a mode, the path keeps its own.
+// putLike returns a put without a value, with the expiry of an entry.
 func putLike(at string, e *apiv1.Entry) *apiv1.PutRequest {
-	put := &apiv1.PutRequest{Path: at, Mode: e.Mode}
+	put := &apiv1.PutRequest{Path: at}
 	if e.GetExpires() != nil {
 		put.Expiry = &apiv1.PutRequest_Expires{Expires: e.GetExpires()}
 	}

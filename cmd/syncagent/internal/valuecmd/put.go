@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -28,6 +26,7 @@ type putOptions struct {
 	writer.Options
 	mode, ttl, ifVersion string
 	ifAbsent             bool
+	modes                batch.ModeFlags
 }
 
 // Put returns the command `syncagent put`.
@@ -52,7 +51,8 @@ for secrets: other users of the host can see the arguments of a process.`,
 		RunE: cli.RunWith(env, runPut, &o),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.mode, "mode", "", "`MODE` of the file in mirrors, such as 0600; default removes the stored mode")
+	f.StringVar(&o.mode, "mode", "", "`MODE` of the file in mirrors, such as 0600; keep ignores the mode of FILE; default removes the stored mode")
+	writer.AddMakePrivateFlag(cmd, &o.modes)
 	f.StringVar(&o.ttl, "ttl", "", "expire after `D`, such as 90s, 12h or 30d")
 	f.StringVar(&o.ifVersion, "if-version", "", "write only if the current version on this agent is `V`")
 	f.BoolVar(&o.ifAbsent, "if-absent", false, "write only if the path does not exist on this agent")
@@ -105,16 +105,11 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 			return err
 		}
 	}
-	redirected := value == "-"
-	takesMode := offersMode(r, mode)
-	if takesMode && redirected { // a redirection does not close a value that is public
-		takesMode, err = w.IsNew(ctx, path)
-		if err != nil {
+	if r.Mode == nil && !r.GetDefaultMode() {
+		o.modes.Keep = o.mode == writer.KeepMode
+		if err := decideMode(ctx, env, w, r, putSource{value, mode, large}, o.modes); err != nil {
 			return err
 		}
-	}
-	if takesMode {
-		takeMode(ctx, env, r, mode, redirected)
 	}
 	done, err := w.Write(ctx, batch.PutOps(r), large)
 	if err != nil {
@@ -134,29 +129,6 @@ func checkNewPath(path string) error {
 		return api.Errorf(api.CodeBadPath, "bad path %q: it ends in a space or an invisible character, %U", path, last)
 	}
 	return nil
-}
-
-// offersMode reports whether a put names no mode, and the file of its value keeps others out: mirrors would let everybody read a key.
-func offersMode(r *apiv1.PutRequest, file fs.FileMode) bool {
-	const others = 0o044
-	return r.Mode == nil && !r.GetDefaultMode() && file != 0 && file&others != others
-}
-
-// takeMode gives a path without a mode that of the value's file. A redirection leaves a public value with a TTL as it was: one late
-// renewal from a temporary file would close it for good.
-func takeMode(ctx context.Context, env *cli.Env, r *apiv1.PutRequest, file fs.FileMode, redirected bool) {
-	h, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: r.GetPath(), Limit: 10})
-	if err == nil && slices.ContainsFunc(h.GetEntries(), func(e *apiv1.Entry) bool { return e.Mode != nil }) {
-		return // the path has one already, which somebody chose
-	}
-	if redirected && r.GetTtl() != nil && slices.ContainsFunc(h.GetEntries(), func(e *apiv1.Entry) bool { return e.GetExpires() != nil }) {
-		return
-	}
-	r.Mode = new(uint32(file))
-	env.Note("the path gets the mode %04o of the file, and keeps it in later puts; --mode sets another, and --mode default removes it", file)
-	if file&0o040 != 0 {
-		env.Note("the group of the file is not stored: on a host that lacks the file, the mirror needs the setting `group`")
-	}
 }
 
 // checkPrefix asks a user who names a prefix for a file, as one does with cp. No mirror can write a file there.

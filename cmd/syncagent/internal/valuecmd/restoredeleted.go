@@ -25,14 +25,8 @@ func (r *restorer) restoreDeleted(ctx context.Context, prefix string, yes bool) 
 			return err
 		}
 	}
-	r.bar = r.NewProgress("restoring", "paths")
-	defer r.bar.End()
-	return r.list(ctx, &apiv1.ListRequest{Prefix: prefix, BeforeDelete: true, Values: true}, func(e *apiv1.Entry) error {
-		if confirmed != nil && confirmed[e.GetPath()] == nil { // it was deleted meanwhile
-			return nil
-		}
-		return r.restoreEntry(ctx, e)
-	})
+	takes := func(path string) bool { return confirmed == nil || confirmed[path] != nil } // others were deleted meanwhile
+	return r.restoreListed(ctx, &apiv1.ListRequest{Prefix: prefix, BeforeDelete: true}, 0, takes)
 }
 
 // deletion is a write that has deleted paths, or a command that has made several such writes.

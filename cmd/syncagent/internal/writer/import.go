@@ -6,20 +6,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/spf13/cobra"
-
-	"syncagent/agent/api"
 	"syncagent/agent/batch"
 	"syncagent/agent/client"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/text/shell"
 )
-
-// AddMakePrivateFlag adds --make-private.
-func AddMakePrivateFlag(cmd *cobra.Command, o *importer.Options) {
-	cmd.Flags().BoolVar(&o.MakePrivate, "make-private", false, "let a private file make its public value private")
-}
 
 // NewImporter returns an importer that gives its changes to w. Source is the name of its input.
 func (w *Writer) NewImporter(prefix string, o importer.Options, source string) (*importer.Importer, error) {
@@ -40,24 +32,6 @@ func (w *Writer) AwaitImport(ctx context.Context, i *importer.Importer) error {
 		return err
 	}
 	return i.Verify(ctx)
-}
-
-// ParseMode reads the mode that an import gives all values: nil for no text, and 0 for "default". What names the option in errors.
-func ParseMode(what, text string) (*uint32, error) {
-	if text == "" {
-		return nil, nil
-	}
-	if text == "default" {
-		return new(uint32(0)), nil
-	}
-	if err := api.CheckDecimalMode(text); err != nil {
-		return nil, cli.Usagef("%s %v", what, err)
-	}
-	bits, err := api.ParseMode(text)
-	if err != nil {
-		return nil, cli.Usagef("%s: want permission bits in octal such as 0600, at most 0777, or default", what)
-	}
-	return new(uint32(bits)), nil
 }
 
 // SessionOf returns a session without a Writer. Signer is the client that will write.
@@ -95,8 +69,7 @@ type user struct {
 	bar   *cli.Progress // nil: none is shown
 }
 
-func (u *user) Quiet() bool { return u.Env.Quiet }
-func (u *user) Step()       { u.bar.Step() }
+func (u *user) Step() { u.bar.Step() }
 
 func (u *user) ShowProgress(count func() int) (end func()) {
 	u.bar = u.start("importing", "files")

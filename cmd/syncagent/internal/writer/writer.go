@@ -17,7 +17,6 @@ import (
 	"syncagent/agent/client"
 	"syncagent/agent/keys"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/filemode"
 	"syncagent/internal/text/shell"
 )
 
@@ -241,16 +240,4 @@ func (w *Writer) Failure(err error, done string) error {
 		w.env.Warn("%s at least %s before the interruption", done, api.Counted(w.Written, "path"))
 	}
 	return api.Errorf("partly", "%s %s, then: %w", done, api.Counted(w.Written, "path"), cause).WithHint("%s", cause.Hint)
-}
-
-// IsNew reports whether a path has neither a value nor a mode, as far as this host knows. With an agent that does not say, it is not new.
-func (w *Writer) IsNew(ctx context.Context, path string) (bool, error) {
-	ctx, cancel := w.env.WithShortTimeout(ctx)
-	defer cancel()
-	modes, err := w.agent.PathModes(ctx, []string{path})
-	if err != nil || len(modes) == 0 {
-		return false, err
-	}
-	before := api.BeforeOf(modes[0])
-	return before == filemode.Before{State: filemode.Absent} || before == filemode.Before{State: filemode.Unsynced}, nil
 }
