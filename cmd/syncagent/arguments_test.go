@@ -14,7 +14,7 @@ import (
 // TestEveryFlagComesFromTheEnvironment checks that a variable sets each flag of each command, and that no variable sets two.
 func TestEveryFlagComesFromTheEnvironment(t *testing.T) {
 	testkit.Slow(t)
-	samples := map[string]string{"bool": "true", "PART": "0.7", "mode": "0600", "duration": "7s", "debounce": "1s:4s", "int": "7", "int32": "7", "uint32": "7", "string": "s", "stringArray": "s", "stringSlice": "s"}
+	samples := map[string]string{"bool": "true", "PART": "0.7", "mode": "0600", "keep": "keep", "duration": "7s", "debounce": "1s:4s", "int": "7", "int32": "7", "uint32": "7", "string": "s", "stringArray": "s", "stringSlice": "s"}
 	meaning := map[string]*pflag.Flag{}
 	for _, key := range config.SettingKeys() {
 		meaning[config.EnvName(key)] = nil

@@ -28,7 +28,7 @@ func AddModeFlags(cmd *cobra.Command, f *batch.ModeFlags) {
 // keepFlag is a pflag.Value that takes only KeepMode.
 type keepFlag bool
 
-func (*keepFlag) Type() string { return "string" }
+func (*keepFlag) Type() string { return KeepMode }
 
 func (k *keepFlag) String() string {
 	if *k {
