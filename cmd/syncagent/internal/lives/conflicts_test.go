@@ -191,7 +191,7 @@ func TestConflictAfterACutOfEightDaysIsReportedForSeven(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withWriters(t, func(w *writers) {
 				w.bob.run("peers", "pause")
-				w.do(w.ann, "put /app/file @"+w.newFile("text", text))
+				w.do(w.ann, "put /app/file @"+w.publicFile("text", text))
 				w.ann.stop()
 				w.do(w.bob, "put /app/file b")
 				w.switchOff(8 * 24 * time.Hour)

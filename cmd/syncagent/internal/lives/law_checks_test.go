@@ -221,11 +221,8 @@ func ifDone(c check) check {
 	}
 }
 
-// keepsMode checks that sec/b is still private, or that the operator was warned.
+// keepsMode checks that sec/b is still private.
 func keepsMode(tr *trial, _ result) error {
-	if strings.Contains(tr.results[0].stderr, "warning") {
-		return nil
-	}
 	return sees("depot", "get $P/sec/b -o json", prints(`"mode":"0600"`))(tr, result{})
 }
 

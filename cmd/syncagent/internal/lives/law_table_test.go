@@ -41,7 +41,7 @@ const (
 // between the rounds, $OLD and $NEW are the versions of sec/b, and $BACKUP is the depot's backup. The rows run in this order.
 var table = []row{
 	// Writing.
-	{of: "put", line: "put $P/sec/b changed", promise: "all readers get the value, in the old mode unless a warning says otherwise", effect: changed, inEnd: keepsMode},
+	{of: "put", line: "put $P/sec/b changed", promise: "all readers get the value, in the old mode", effect: changed, inEnd: keepsMode},
 	{of: "put", line: "put $P/sec/b changed --key $KEY", promise: "all readers get the value", client: true, effect: changed},
 	{of: "put", line: "put $P/sec/new changed --if-absent", promise: "there was no value", refused: true},
 	{of: "put", line: "put $P/sec/new changed --if-absent --key $KEY", promise: "there was no value", client: true, refused: true},
@@ -287,10 +287,10 @@ var table = []row{
 	{of: "leave", line: "leave --timeout 2s", promise: "hosts that stay have its values and its policy", remote: true,
 		before: putsChanged, prepared: changed, atOnce: all(depotHasIt, policyHasLeft)},
 	// Only this host has the delete that follows the next row, so the rows in which leave succeeds come first.
-	{of: "put", line: "put /private/$CLIENT v --wait 2 --timeout 3s", promise: "two hosts have the value", refused: true, after: runs("batch $D/undo"),
+	{of: "put", line: "put /private/$CLIENT v --mode default --wait 2 --timeout 3s", promise: "two hosts have the value", refused: true, after: runs("batch $D/undo"),
 		before: writes("undo", `{"op":"delete","path":"/private/$CLIENT"}`)},
-	{of: "leave", line: "leave --timeout 2s", promise: "no value goes with the host", before: runs("put /private/$CLIENT v"), refused: true},
-	{of: "Membership.Leave", request: `{"timeout":"2s"}`, promise: "no value goes with the host", before: runs("put /private/$CLIENT v"), refused: true},
+	{of: "leave", line: "leave --timeout 2s", promise: "no value goes with the host", before: runs("put /private/$CLIENT v --mode default"), refused: true},
+	{of: "Membership.Leave", request: `{"timeout":"2s"}`, promise: "no value goes with the host", before: runs("put /private/$CLIENT v --mode default"), refused: true},
 
 	// The units of the host.
 	{of: "services", line: "services -o json", promise: "it lists the units of this host", systemd: true, before: hasService,
@@ -333,7 +333,7 @@ func editsBeforeTheDepot(tr *trial) {
 	if tr.cutOff || tr.awaits {
 		writer = tr.subject
 	}
-	tr.must(writer, "put $P/sec/own later")
+	tr.must(writer, "put $P/sec/own later --mode 0600")
 	time.Sleep(5 * time.Second)
 	if tr.awaits { // the mirror fails for the other paths, and rightly brings this file up to date
 		tr.on(tr.subject, tr.line)

@@ -125,7 +125,7 @@ func TestConflictCopyComesFromAnAuthorThatIsNotConnected(t *testing.T) {
 		w.ann, w.bob = s.strangers()
 		text := strings.Repeat("a", 300<<10) // nobody fetches the chunks of a value that has lost
 		w.ann.run("peers", "pause")
-		w.do(w.ann, "put /app/file @"+w.newFile("text", text))
+		w.do(w.ann, "put /app/file @"+w.publicFile("text", text))
 		w.do(w.bob, "put /app/file b")
 		w.do(w.ann, "peers resume")
 		time.Sleep(time.Minute)
