@@ -78,6 +78,8 @@ type Item struct {
 	Partial bool
 	// Registration is set for a value that its author keeps about itself: see record.Entry.IsRegistration.
 	Registration bool
+	// Recognised is set for a value that is private only because it has a key: see filemode.Decision.
+	Recognised bool
 	// Repeats is for callers that keep files of what rollouts change, see package rollout: files of hosts that took the rollout
 	// have this value already. The store never sets it.
 	Repeats bool

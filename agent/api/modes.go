@@ -67,14 +67,16 @@ var modeStates = [...]apiv1.PathMode_State{
 
 // PathModeOf converts what is known of a path's mode to a message.
 func PathModeOf(b filemode.Before) *apiv1.PathMode {
-	return &apiv1.PathMode{State: modeStates[b.State], Mode: uint32(b.Mode), Ended: b.Ended, Keyless: b.Keyless}
+	return &apiv1.PathMode{State: modeStates[b.State], Mode: uint32(b.Mode), Ended: b.Ended, Keyless: b.Keyless, Recognised: &b.Recognised}
 }
 
 // BeforeOf is the reverse of PathModeOf. An invalid message says that the mode is unknown.
 func BeforeOf(m *apiv1.PathMode) filemode.Before {
 	for state, named := range modeStates {
 		if named == m.GetState() && m.GetMode() <= 0o777 {
-			return filemode.Before{State: filemode.State(state), Mode: uint16(m.GetMode()), Ended: m.GetEnded(), Keyless: m.GetKeyless()}
+			return filemode.Before{
+				State: filemode.State(state), Mode: uint16(m.GetMode()), Ended: m.GetEnded(), Keyless: m.GetKeyless(), Recognised: m.GetRecognised(),
+			}
 		}
 	}
 	return filemode.Before{State: filemode.Unknown}

@@ -28,6 +28,8 @@ type ModeChange struct {
 	Source filemode.Write
 	Before filemode.Before
 	filemode.Decision
+
+	oldAgent bool // see refusesMark
 }
 
 // Apply makes a put carry the decided mode, if the path would not keep it anyway.
@@ -36,6 +38,7 @@ func (c *ModeChange) Apply(put *apiv1.PutRequest) {
 	if c.Sets && c.Mode != 0 {
 		put.Mode = new(uint32(c.Mode))
 	}
+	put.Recognised = c.Sets && c.Recognised && !c.oldAgent
 }
 
 // Modes decides the modes of a command's puts. It collects the refusals and notes, so that a million of them cost one message.
@@ -111,7 +114,7 @@ func askBefores(ctx context.Context, signer *client.Client, changes []*ModeChang
 	for at, mode := range modes[:min(len(modes), len(changes))] {
 		c, told := changes[at], api.BeforeOf(mode)
 		told.Keyless = told.Keyless || c.Before.Keyless // not every agent says so
-		c.Before = told
+		c.Before, c.oldAgent = told, refusesMark(mode)
 	}
 	return err
 }

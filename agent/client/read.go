@@ -27,12 +27,14 @@ type Entry struct {
 	Written time.Time   // by the writer's clock
 	Author  string      // peer ID of the writer
 	Alias   string      // name of the writer in the policy; may be empty
+
+	Recognised bool // the value is private only because it has a private key, so a mirror may let the group of its file read it
 }
 
 func entryOf(e *apiv1.Entry) Entry {
 	out := Entry{
 		Path: e.GetPath(), Value: e.GetValue(), Size: e.GetSize(), Version: e.GetVersion(), Mode: fs.FileMode(e.GetMode()),
-		Author: e.GetAuthor(), Alias: e.GetAlias(),
+		Author: e.GetAuthor(), Alias: e.GetAlias(), Recognised: e.GetRecognised(),
 	}
 	if e.GetExpires() != nil {
 		out.Expires = e.GetExpires().AsTime()

@@ -123,7 +123,7 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 	var changes []rollout.Change
 	for _, op := range i.Writer.Collected() {
 		if put := op.GetPut(); put != nil {
-			changes = append(changes, rollout.Change{Path: put.GetPath(), Value: put.GetValue(), Mode: put.Mode})
+			changes = append(changes, rollout.Change{Path: put.GetPath(), Value: put.GetValue(), Mode: put.Mode, Recognised: put.GetRecognised()})
 		} else {
 			changes = append(changes, rollout.Change{Path: op.GetDelete().GetPath(), Remove: true})
 		}

@@ -25,13 +25,15 @@ type shown struct {
 	expires  int64 // in Unix milliseconds; 0: never
 	outdated bool  // a newer version is on its way: even the same content has to be written
 	keyless  bool  // the value is small and public, and has no private key
+
+	recognised bool // see filemode.Decision
 }
 
 // shownBy describes an entry, which has its value unless that is large.
 func shownBy(e *apiv1.Entry) shown {
 	s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
 	s.expires = e.GetExpires().AsTime().UnixMilli()
-	s.outdated = e.GetOutdated()
+	s.outdated, s.recognised = e.GetOutdated(), e.GetRecognised()
 	if e.GetLarge() {
 		copy(s.sum[:], e.GetLargeId())
 	} else if !filemode.Private(uint16(s.mode)) {
@@ -84,14 +86,14 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 
 // after sets the mode and expiry of a put to a path that shows old, and returns what the path shows afterwards.
 func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]byte, mode *batch.ModeChange) shown {
-	next := shown{sum: sum, mode: old.mode, version: old.version, keyless: old.keyless}
+	next := shown{sum: sum, mode: old.mode, version: old.version, keyless: old.keyless, recognised: old.recognised}
 	if !v.Expires.IsZero() {
 		put.Expiry = &apiv1.PutRequest_Expires{Expires: timestamppb.New(v.Expires)}
 		next.expires = v.Expires.UnixMilli()
 	}
 	mode.Apply(put)
 	if mode.Sets {
-		next.mode = uint32(mode.Mode)
+		next.mode, next.recognised = uint32(mode.Mode), put.GetRecognised()
 	}
 	return next
 }

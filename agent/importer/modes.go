@@ -81,7 +81,7 @@ func (i *Importer) decideModes(ctx context.Context, values map[string]incoming, 
 	for _, path := range slices.Sorted(maps.Keys(values)) {
 		v, old := values[path], have[path]
 		c := &batch.ModeChange{Path: path, Source: i.sourceOf(v.Value), Before: filemode.Before{Mode: uint16(old.mode), Keyless: old.keyless}}
-		c.Source.Key = v.hasKey
+		c.Source.Key, c.Before.Recognised = v.hasKey, old.recognised
 		if old.version != "" {
 			c.Before.State = filemode.Present
 		}

@@ -24,7 +24,7 @@ func OpOfPut(r *apiv1.PutRequest, now time.Time) (crdtstore.Op, error) {
 	if err != nil {
 		return op, err
 	}
-	op.Mode = uint16(r.GetMode())
+	op.Mode, op.Recognised = uint16(r.GetMode()), r.GetRecognised()
 	if r.GetDefaultMode() {
 		op.Mode = crdtstore.NoMode
 	}

@@ -111,7 +111,7 @@ func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreR
 		return nil, err
 	}
 	op.Value, op.Mode = item.Value, item.Mode // no mode says nothing of now
-	op.Expires = item.Expires
+	op.Expires, op.Recognised = item.Expires, item.Recognised
 	if item.Chunks != nil {
 		op.Upload, err = s.Store.Reuse(&item)
 		if err != nil {

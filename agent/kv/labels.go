@@ -69,7 +69,7 @@ func (l *Labels) Entry(i *crdtstore.Item) *apiv1.Entry {
 		Repeats: i.Repeats,
 		Renewed: renewed,
 	}
-	e.Registration = i.Registration
+	e.Registration, e.Recognised = i.Registration, i.Recognised
 	if i.Chunks != nil {
 		e.Large, e.LargeId = true, largeID(i)
 	}

@@ -36,6 +36,8 @@ type Change struct {
 	Value  []byte
 	Mode   *uint32 // nil: that of the path
 	Remove bool
+
+	Recognised bool // beside Mode, as in client.Entry
 }
 
 // Status is a rollout as it stands in the store.
@@ -250,9 +252,9 @@ func (d *Steps) Begin(ctx context.Context, prefix string, plan Plan, changes []C
 func modeOf(change Change, old *client.Entry) client.Option {
 	switch {
 	case change.Mode != nil && *change.Mode != 0:
-		return client.Mode(fs.FileMode(*change.Mode))
+		return client.ModeOf(&client.Entry{Mode: fs.FileMode(*change.Mode), Recognised: change.Recognised})
 	case change.Mode == nil && old != nil && old.Mode != 0:
-		return client.Mode(old.Mode)
+		return client.ModeOf(old)
 	}
 	return client.DefaultMode()
 }
@@ -283,7 +285,7 @@ func (s *Status) Finish(ctx context.Context, c *client.Client) error {
 		}
 		options := []client.Option{only}
 		if e.Mode != 0 { // else the path keeps its own
-			options = append(options, client.Mode(e.Mode))
+			options = append(options, client.ModeOf(e))
 		}
 		ops = append(ops, client.Put(at, e.Value, options...))
 	}

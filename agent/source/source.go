@@ -76,7 +76,7 @@ func (s Source) agent() transport {
 // The entry of a path that a policy change has removed has no version.
 func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 	f = mirror.File{Path: e.GetPath(), Mode: uint16(e.GetMode() & record.MaxMode), Size: e.GetSize(), Repeats: e.GetRepeats()}
-	f.Expires, f.Renewed = timeOf(e.GetExpires()), e.GetRenewed() != nil
+	f.Expires, f.Renewed, f.Recognised = timeOf(e.GetExpires()), e.GetRenewed() != nil, e.GetRecognised()
 	if e.GetVersion() == "" {
 		return f, nil
 	}

@@ -205,7 +205,7 @@ func (n *View) value(path string, s pathChange, value bool) (crdtstore.Item, err
 		var modes []crdtstore.PathMode
 		modes, err = n.store.HeldModes([]string{path})
 		if err == nil {
-			item.Mode = modes[0].Mode
+			item.Mode, item.Recognised = modes[0].Mode, modes[0].Recognised
 		}
 	}
 	return item, err

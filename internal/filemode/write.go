@@ -26,6 +26,8 @@ type Before struct {
 	Mode  uint16 // of its last value, even if that is deleted; 0: none, or not known
 	Ended bool   // the path is Absent, and its deleted or expired value is still on record
 
+	Recognised bool // see Decision
+
 	// Keyless says that the last value is known to have no private key. Finding that out costs a read, so it is set only for a public
 	// path whose new value has a key.
 	Keyless bool
@@ -56,6 +58,7 @@ type Write struct {
 	Executable bool   // whoever may read the value may run it
 	Drops      uint16 // the bits that the path loses, since git says that the file lacks them
 	Key        bool   // the value has a private key, see HasKey
+	Recognised bool   // Mode is that of a value with this mark, see Decision
 
 	Narrow      bool // Mode does not count if it would let more users read or write; for restores
 	MakePrivate bool // the user agrees that a public path becomes private
@@ -109,6 +112,10 @@ type Decision struct {
 	Mode    uint16 // of the path afterwards; 0: none. With a refusal, it is the mode that MakePrivate would give
 	Sets    bool   // the write must carry Mode; otherwise it keeps what the path has by then
 	Refusal Refusal
+
+	// Recognised says that the path is private only because a key was recognised in it. Nobody has chosen to keep the group out, so a
+	// mirror may let that read the file. The mark stays until somebody names a mode or narrows the path.
+	Recognised bool
 }
 
 // Decide returns the mode that a write gives its path.
@@ -118,9 +125,11 @@ func Decide(w Write, before Before) Decision {
 		w.Origin, w.Mode = Found, 0
 	}
 	if w.Origin == Named {
-		return Decision{Mode: w.Mode, Sets: true}
+		widens := w.Narrow && Private(before.Mode) && !before.Recognised
+		return Decision{Mode: w.Mode, Sets: true, Recognised: w.Recognised && !widens}
 	}
 	mode, refusal := w.side(before)
+	recognised := w.recognised(before, mode)
 	if w.MakePrivate && Private(mode) {
 		refusal = Accepted
 	}
@@ -129,7 +138,18 @@ func Decide(w Write, before Before) Decision {
 		mode |= (mode & 0o444) >> 2
 	}
 	mode = cmp.Or(mode&^w.Drops, mode) // no bits at all would stand for the default
-	return Decision{Mode: mode, Sets: mode != before.Mode, Refusal: refusal}
+	return Decision{Mode: mode, Sets: mode != before.Mode, Refusal: refusal, Recognised: recognised}
+}
+
+// recognised returns Decision.Recognised for the result of side.
+func (w Write) recognised(before Before, mode uint16) bool {
+	switch {
+	case !before.known() || mode&^0o100 != keyMode:
+		return false
+	case Private(before.Mode):
+		return before.Recognised
+	}
+	return w.Recognised || (w.Key && !w.Private())
 }
 
 // side returns the mode of the path apart from its x bits, and the refusal that applies without MakePrivate.

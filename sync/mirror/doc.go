@@ -113,6 +113,7 @@
 //	delayer      has a change wait for large values on their way         incoming*.go
 //	checker      has the check judge a change                            checker*.go
 //	widerFiles   files of earlier releases that exceed file_mode         earlier_modes.go
+//	closedKeys   keys that 0.10.0 has written without their group        keys_v010.go
 //	editGuard    decides which local edits stay                          edits.go
 //	keeper       saves files of others and edits before they go          replaced.go, replaced_edits.go
 //	staleWriters replaced files that are open; it outlasts the session   place_writers.go

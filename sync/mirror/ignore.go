@@ -33,6 +33,7 @@ func (s *session) examine(i *plan.Item) error {
 	err := s.dir.observe(i)
 	if err == nil {
 		s.widerFiles.spare(i)
+		s.closedKeys.spare(i)
 	}
 	// A template makes its marker before its file. Looking in the other order cannot miss one that starts just now.
 	if !i.Unchanged() && s.isRendered(i.Path) {

@@ -112,6 +112,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.generations = swaps
 	s.root = &rootSettings{site: at}
 	s.widerFiles = &widerFiles{site: at, board: m.board, found: layout.Set{}}
+	s.closedKeys = &closedKeys{site: at, saves: use != forPreview}
 	s.edits = &editGuard{site: at, commands: s.commands, board: m.board}
 	s.keeper = &keeper{site: at, fetcher: s.fetcher, board: m.board, displaced: displaced.Files{State: at.state}}
 	s.keeper.edits = editCopies{site: at, board: m.board}

@@ -62,6 +62,7 @@ type session struct {
 	generations *generations
 	edits       *editGuard
 	widerFiles  *widerFiles
+	closedKeys  *closedKeys
 	loops       *loopGuard
 	root        *rootSettings
 	refill      *refillGuard
@@ -222,7 +223,7 @@ func (s *session) show(f File, dirty func(string)) { s.desired.Put(f.Path, s.o.d
 func (o *Options) desiredOf(f File) plan.Desired {
 	d := plan.Desired{
 		Version: f.Version, SourceMode: f.Mode & uint16(fs.ModePerm), Setting: uint16(o.FileMode), Expires: f.Expires,
-		KeepsMode: f.KeepsMode, MadeOf: f.MadeOf, Fault: f.Fault,
+		KeepsMode: f.KeepsMode, Recognised: f.Recognised, MadeOf: f.MadeOf, Fault: f.Fault,
 	}
 	if o.Mode == ModePush && f.Mode != 0 { // no file is written, so there is nothing to limit
 		d.Setting = 0

@@ -22,6 +22,9 @@ type File struct {
 	Size    int64     // bytes
 	Expires time.Time // zero: never
 	Renewed bool      // the source has seen a renewal of this version
+	// Recognised says that Mode is private only because the value has a private key. The group of a private file that is there, or of a
+	// private Options.FileMode, may read it.
+	Recognised bool
 	// KeepsMode says that Mode is only a limit: a file that is there keeps its mode, less what Mode does not allow.
 	KeepsMode bool
 	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,

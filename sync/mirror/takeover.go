@@ -90,7 +90,7 @@ func (at *site) keptOfLink(d plan.Desired, path string, k plan.Kept) plan.Kept {
 
 // keepsMode reports whether the mode of a file that is taken over has a say in the mode of a version.
 func keepsMode(d plan.Desired, old fs.FileMode) bool {
-	return d.Unchosen() || d.KeepsMode || (d.YieldsToFile() && filemode.KeepsOthersOut(old))
+	return d.Unchosen() || d.KeepsMode || ((d.YieldsToFile() || d.Recognised) && filemode.KeepsOthersOut(old))
 }
 
 // keptAtFirst returns what is kept of a file that the mirror takes over. That is nothing if a new file would be the same.
@@ -141,7 +141,7 @@ func (at *site) followsMode(i plan.Item, old plan.Predecessor) bool {
 		return false
 	case d.KeepsMode:
 		return !filemode.KeepsOthersOut(old.Mode) && !d.Private()
-	case d.Unchosen():
+	case d.Unchosen(), d.Recognised:
 		return at.o.publishes() && old.Mode != i.Base.Mode
 	}
 	return (d.YieldsToFile() || i.Base.Kept.Outweighs(d)) && old.Mode == fs.FileMode(d.SourceMode)

@@ -1127,7 +1127,9 @@ type Entry struct {
 	// True only in history, beside dropped: an admin has erased the version.
 	Erased bool `protobuf:"varint,30,opt,name=erased,proto3" json:"erased,omitempty"`
 	// The value is a registration, which its author keeps about itself.
-	Registration  bool `protobuf:"varint,31,opt,name=registration,proto3" json:"registration,omitempty"`
+	Registration bool `protobuf:"varint,31,opt,name=registration,proto3" json:"registration,omitempty"`
+	// The value is private only because a private key was recognised in it. A mirror may let the group of its file read it.
+	Recognised    bool `protobuf:"varint,32,opt,name=recognised,proto3" json:"recognised,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1295,6 +1297,13 @@ func (x *Entry) GetRegistration() bool {
 	return false
 }
 
+func (x *Entry) GetRecognised() bool {
+	if x != nil {
+		return x.Recognised
+	}
+	return false
+}
+
 type PutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
@@ -1319,7 +1328,9 @@ type PutRequest struct {
 	// Keep the path's mode if the one given here would let more users read or write files made of it.
 	Narrow bool `protobuf:"varint,9,opt,name=narrow,proto3" json:"narrow,omitempty"`
 	// Add the value only to the history of the path, below the version in if_version. The path still shows that version.
-	Past          bool `protobuf:"varint,10,opt,name=past,proto3" json:"past,omitempty"`
+	Past bool `protobuf:"varint,10,opt,name=past,proto3" json:"past,omitempty"`
+	// Beside the mode 0600 or 0700: the value gets Entry.recognised. A put that keeps the path's mode also keeps that mark.
+	Recognised    bool `protobuf:"varint,11,opt,name=recognised,proto3" json:"recognised,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1431,6 +1442,13 @@ func (x *PutRequest) GetNarrow() bool {
 func (x *PutRequest) GetPast() bool {
 	if x != nil {
 		return x.Past
+	}
+	return false
+}
+
+func (x *PutRequest) GetRecognised() bool {
+	if x != nil {
+		return x.Recognised
 	}
 	return false
 }
@@ -3355,7 +3373,9 @@ type PathMode struct {
 	Ended bool `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
 	// The path is public and its value has no private key, so a put with a key has to name a mode. Clock says so only for the paths
 	// whose positions, from 0 and with commas, are in the header Syncagent-Keys.
-	Keyless       bool `protobuf:"varint,5,opt,name=keyless,proto3" json:"keyless,omitempty"`
+	Keyless bool `protobuf:"varint,5,opt,name=keyless,proto3" json:"keyless,omitempty"`
+	// As in Entry. Absent: the agent is too old to know that mark, and refuses a put with it.
+	Recognised    *bool `protobuf:"varint,6,opt,name=recognised,proto3,oneof" json:"recognised,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3421,6 +3441,13 @@ func (x *PathMode) GetEnded() bool {
 func (x *PathMode) GetKeyless() bool {
 	if x != nil {
 		return x.Keyless
+	}
+	return false
+}
+
+func (x *PathMode) GetRecognised() bool {
+	if x != nil && x.Recognised != nil {
+		return *x.Recognised
 	}
 	return false
 }
@@ -16619,7 +16646,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\xad\x04\n" +
+	"\bREAD_ALL\x10\x04\"\xcd\x04\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -16640,9 +16667,12 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\boutdated\x18\x10 \x01(\bR\boutdated\x124\n" +
 	"\arenewed\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x16\n" +
 	"\x06erased\x18\x1e \x01(\bR\x06erased\x12\"\n" +
-	"\fregistration\x18\x1f \x01(\bR\fregistrationB\a\n" +
+	"\fregistration\x18\x1f \x01(\bR\fregistration\x12\x1e\n" +
+	"\n" +
+	"recognised\x18  \x01(\bR\n" +
+	"recognisedB\a\n" +
 	"\x05_modeB\b\n" +
-	"\x06_value\"\xd4\x02\n" +
+	"\x06_value\"\xf4\x02\n" +
 	"\n" +
 	"PutRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
@@ -16656,7 +16686,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fdefault_mode\x18\b \x01(\bR\vdefaultMode\x12\x16\n" +
 	"\x06narrow\x18\t \x01(\bR\x06narrow\x12\x12\n" +
 	"\x04past\x18\n" +
-	" \x01(\bR\x04pastB\b\n" +
+	" \x01(\bR\x04past\x12\x1e\n" +
+	"\n" +
+	"recognised\x18\v \x01(\bR\n" +
+	"recognisedB\b\n" +
 	"\x06expiryB\a\n" +
 	"\x05_mode\"g\n" +
 	"\rDeleteRequest\x12\x12\n" +
@@ -16846,19 +16879,23 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"path_modes\x18\x05 \x03(\v2\x16.syncagent.v1.PathModeR\tpathModes\x12\x1f\n" +
 	"\vvalue_limit\x18\x06 \x01(\x03R\n" +
-	"valueLimit\"\x88\x02\n" +
+	"valueLimit\"\xbc\x02\n" +
 	"\bPathMode\x122\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1c.syncagent.v1.PathMode.StateR\x05state\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x14\n" +
 	"\x05ended\x18\x04 \x01(\bR\x05ended\x12\x18\n" +
-	"\akeyless\x18\x05 \x01(\bR\akeyless\"j\n" +
+	"\akeyless\x18\x05 \x01(\bR\akeyless\x12#\n" +
+	"\n" +
+	"recognised\x18\x06 \x01(\bH\x00R\n" +
+	"recognised\x88\x01\x01\"j\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_ABSENT\x10\x01\x12\x11\n" +
 	"\rSTATE_PRESENT\x10\x02\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\x03\x12\x12\n" +
-	"\x0eSTATE_UNSYNCED\x10\x04\"w\n" +
+	"\x0eSTATE_UNSYNCED\x10\x04B\r\n" +
+	"\v_recognised\"w\n" +
 	"\fRelayRequest\x12\x14\n" +
 	"\x05write\x18\x01 \x01(\fR\x05write\x12\x18\n" +
 	"\aentries\x18\x02 \x03(\fR\aentries\x127\n" +
@@ -18656,6 +18693,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*WriteResult_Error)(nil),
 	}
 	file_agent_api_v1_syncagent_proto_msgTypes[16].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[26].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[31].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[48].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[51].OneofWrappers = []any{}

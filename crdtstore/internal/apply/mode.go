@@ -33,7 +33,7 @@ func (op *Op) offersMode() bool {
 
 // modeWrite returns what the operation says about its mode.
 func (op *Op) modeWrite() filemode.Write {
-	w := filemode.Write{Narrow: op.Narrow, Key: op.KeepsMode() && !op.Past && op.HasKey()}
+	w := filemode.Write{Narrow: op.Narrow, Recognised: op.Recognised, Key: op.KeepsMode() && !op.Past && op.HasKey()}
 	if op.Mode != NoMode {
 		w.Mode = op.Mode
 	}
@@ -88,8 +88,9 @@ func (t *Turn) setMode(op *Op, made *madeEntry, p *pathState, r *view.Rules) err
 	if err := d.Refusal.Err(); err != nil {
 		return fmt.Errorf("%s: %w", op.Path, err)
 	}
-	if d.Mode != made.Mode {
+	if d.Mode != made.Mode || d.Recognised != made.IsRecognised() {
 		made.Mode = d.Mode
+		made.SetRecognised(d.Recognised)
 		made.encode()
 	}
 	return nil

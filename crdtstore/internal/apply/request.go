@@ -33,6 +33,8 @@ type Op struct {
 	Narrow bool
 	// Restores, beside Narrow, says that Mode is that of an earlier version. Nobody has named it, so it closes no public path.
 	Restores bool
+	// Recognised, beside Mode, marks the value as private only because it has a key: see filemode.Decision.
+	Recognised bool
 	// Before is set by the store, after ErrAskMode.
 	Before *filemode.Before
 	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.
@@ -150,6 +152,9 @@ func (l *Loop) entry(op *Op) (*record.Entry, error) {
 	}
 	if op.Registration {
 		e.MarkRegistration()
+	}
+	if op.Recognised {
+		e.SetRecognised(true)
 	}
 	return e, nil
 }

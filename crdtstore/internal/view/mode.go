@@ -41,7 +41,7 @@ func Inherit(slots []*Slot, r *Rules, read Reader, erased bool) (Inherited, erro
 		in.Found = true
 		switch {
 		case held && s.State != Lost:
-			in.Mode, in.Last = s.Mode, s
+			in.Mode, in.Recognised, in.Last = s.Mode, s.Recognised, s
 			if deleted == nil && s.Visible(r.Now) {
 				in.State = filemode.Present
 			} else {

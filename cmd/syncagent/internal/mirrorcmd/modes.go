@@ -58,7 +58,7 @@ func warnOfStoredModes(ctx context.Context, env *cli.Env, agent *client.Client, 
 
 func closedToGroup(env *cli.Env, settings *config.MirrorConfig) modeNotice {
 	return func(e *apiv1.Entry, stored fs.FileMode) bool {
-		if stored&groupReads != 0 {
+		if stored&groupReads != 0 || (e.GetRecognised() && filemode.KeepsOthersOut(fs.FileMode(settings.FileMode))) {
 			return false
 		}
 		env.Warn("the group %s cannot read %s: its stored mode %04o is stricter than --file-mode", settings.Group, e.GetPath(), stored)

@@ -29,7 +29,7 @@ func (s *sides) add(ctx context.Context, env *cli.Env, old *apiv1.Entry) (err er
 	if old.GetDeleted() || old.GetDropped() {
 		return nil
 	}
-	source := filemode.Write{Origin: filemode.Stored, Mode: uint16(old.GetMode()), Narrow: true}
+	source := filemode.Write{Origin: filemode.Stored, Mode: uint16(old.GetMode()), Narrow: true, Recognised: old.GetRecognised()}
 	if !source.Private() || s.modes.Keep {
 		source.Key, err = storedKey(ctx, env, old)
 	}
@@ -75,7 +75,7 @@ func (s *sides) put(old *apiv1.Entry) (put *apiv1.PutRequest, flagged bool) {
 		c.Apply(put)
 		return put, true
 	}
-	put.Mode, put.Narrow = old.Mode, true
+	put.Mode, put.Recognised, put.Narrow = old.Mode, old.GetRecognised(), true
 	return put, false
 }
 

@@ -21,7 +21,7 @@ type State struct {
 	Files     map[string]plan.Desired
 	below     map[string]int    // directory -> number of files in it and below
 	Shadowed  layout.Set        // files that cannot be, since there are paths below them
-	NoGroup   layout.Set        // files whose stored mode does not let their group read them
+	NoGroup   layout.Set        // files with a stored mode whose group may not read them
 	Refused   map[string]string // path -> why no file can have this name
 	Spellings Spellings         // of files
 }
@@ -64,7 +64,7 @@ func (w *State) Put(path string, d plan.Desired, dirty func(string)) {
 func (w *State) Set(rel string, d plan.Desired, dirty func(string)) {
 	_, had := w.Files[rel]
 	w.Files[rel] = d
-	if d.SourceMode != 0 && d.SourceMode&0o040 == 0 {
+	if d.SourceMode != 0 && d.Mode&0o040 == 0 {
 		w.NoGroup[rel] = true
 	} else {
 		delete(w.NoGroup, rel)

@@ -21,12 +21,31 @@ func (k Kept) ModeFor(d Desired, has fs.FileMode) fs.FileMode {
 		return cmp.Or(has, k.Mode, DefaultMode) & stored
 	case stored == 0:
 		return cmp.Or(setting, k.Mode, DefaultMode)
+	case d.Recognised:
+		return k.modeOfKey(d)
 	case setting != 0:
 		return Within(stored, setting)
 	case k.Outweighs(d) && has != stored: // a chmod to the stored mode opens the file for good
 		return Within(stored, k.Mode)
 	}
 	return stored
+}
+
+// modeOfKey is ModeFor for a recognised key. Only a private file_mode, or a private file whose group is trusted, lets the group in: ssh
+// refuses a key that anybody but its owner may read.
+func (k Kept) modeOfKey(d Desired) fs.FileMode {
+	mode, setting := fs.FileMode(d.SourceMode), fs.FileMode(d.Setting)
+	var chosen fs.FileMode
+	switch {
+	case isPrivate(setting):
+		chosen = setting
+	case isPrivate(k.Mode) && k.Owns(d):
+		chosen = k.Mode
+	}
+	if chosen&groupReads != 0 {
+		mode |= (mode & 0o500) >> 3
+	}
+	return Within(mode, cmp.Or(setting, fs.ModePerm))
 }
 
 // Within returns a mode without the bits that a limit lacks. A program stays executable for those who may read it.

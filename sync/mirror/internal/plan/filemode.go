@@ -36,6 +36,9 @@ func (i *Item) IsPublic() bool {
 	return i.OnDisk.Kind == Regular && i.OnDisk.Mode&othersRead != 0 && !i.storedPrivate()
 }
 
+// groupReads is the permission bit that lets the group read a file.
+const groupReads = 0o040
+
 // groupBits are those of the file's group. With an access control list, stat shows its mask there.
 const groupBits = 0o070
 

@@ -32,6 +32,7 @@ type Desired struct {
 	Setting    uint16      // the mirror's file_mode; 0: it has none
 	Expires    time.Time   // zero: never
 	KeepsMode  bool        // SourceMode is only a limit, as for the text of a template
+	Recognised bool        // SourceMode is private only because the value has a key, so it need not keep the group out
 	MadeOf     string      // the values in the text of a template
 	Fault      string      // why that is not the text of the present template
 }

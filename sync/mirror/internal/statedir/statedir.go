@@ -8,6 +8,8 @@
 //	NAME.former              the journal of the directory's former prefix
 //	NAME.loops               files that a command keeps changing
 //	NAME.private             the files that the mirror has made private
+//	NAME.keys                the file_mode when the mirror met its first recognised key
+//	NAME.closed              the published directories that are closed, and the values that were narrowed for them
 //	NAME.truncated           files that only the watch has seen open
 //	NAME.writers             replaced files that a program still has open
 //	NAME.unprobed            the probe has yet to succeed after a forced step
