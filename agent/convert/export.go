@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"syscall"
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -56,17 +57,25 @@ func writtenAt(e *apiv1.Entry) time.Time {
 
 type dirWriter struct {
 	copier
-	root     *os.Root
-	enclosed bool   // root is private, so the files can have the modes that a mirror gives them
-	last     string // the directory of the last file
+	root *os.Root
+	ours bool   // root is under the control of this user, so the files can have the modes that a mirror gives them
+	last string // the directory of the last file
 }
 
-// ToDir writes files into an empty directory, which it makes private. No name can lead out of root. If root belongs to somebody else,
-// or is for everybody as /tmp is, it keeps its mode, and the files of values without a mode are private instead.
+// ToDir writes files into an empty directory, and leaves its permission bits alone. No name can lead out of root. If root belongs to
+// somebody else, or is for everybody as /tmp is, the files of values without a mode are private.
 func ToDir(root *os.Root) Writer {
 	info, err := root.Stat(".")
-	enclosed := err == nil && info.Mode()&0o002 == 0 && root.Chmod(".", exportMode|info.Mode()&fs.ModeSetgid) == nil
-	return &dirWriter{copier: newCopier(), root: root, enclosed: enclosed}
+	ours := err == nil && info.Mode()&0o002 == 0 && mayChmod(info)
+	if ours && info.Mode().Perm() == exportMode.Perm() {
+		ours = root.Chmod(".", exportMode|info.Mode()&fs.ModeSetgid) == nil
+	}
+	return &dirWriter{copier: newCopier(), root: root, ours: ours}
+}
+
+func mayChmod(file fs.FileInfo) bool {
+	user := os.Geteuid()
+	return user == 0 || int(file.Sys().(*syscall.Stat_t).Uid) == user
 }
 
 // makeDir makes a directory and its parents. A strict umask must not close them, or an import would take their files for private.
@@ -76,7 +85,7 @@ func (d *dirWriter) makeDir(name string) error {
 	}
 	d.last = name
 	err := d.root.MkdirAll(name, 0o755)
-	for ; err == nil && d.enclosed && name != "."; name = path.Dir(name) {
+	for ; err == nil && d.ours && name != "."; name = path.Dir(name) {
 		err = d.root.Chmod(name, 0o755)
 	}
 	return err
@@ -87,7 +96,7 @@ func (d *dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 		return err
 	}
 	mode := modeOf(e)
-	if e.Mode == nil && d.enclosed {
+	if e.Mode == nil && d.ours {
 		mode = filemode.Default
 	}
 	f, err := d.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

@@ -8,7 +8,7 @@ import (
 	"syncagent/internal/filemode"
 )
 
-// exportMode is the mode of a directory that an export has made. The sticky bit means nothing in a private directory, so it can tell
+// exportMode is the mode of a private directory that an export has filled. The sticky bit means nothing in a private directory, so it can tell
 // an import that the files have the modes of their values.
 const exportMode = fs.ModeSticky | 0o700
 

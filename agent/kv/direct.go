@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
@@ -60,6 +61,15 @@ func (d *Direct) Download(ctx context.Context, path, version string) (*apiv1.Ent
 // Known reports whether the agent knows each of the versions. Unlike KV.Known, it takes any number of them.
 func (d *Direct) Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error) {
 	return d.service.known(ctx, d.service.Store.Policy(), versions)
+}
+
+// PathModes returns what puts without a mode would keep. Keyed are the paths whose new values have a private key.
+func (d *Direct) PathModes(ctx context.Context, paths []string, keyed ...string) (modes []*apiv1.PathMode, err error) {
+	all, err := d.service.Store.ModesOf(ctx, paths, keyed...)
+	for _, before := range all {
+		modes = append(modes, api.PathModeOf(before))
+	}
+	return modes, err
 }
 
 // Write makes one atomic write. Content is nil, or the value of the only op. A delete without if_version requires that the path

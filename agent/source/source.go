@@ -45,11 +45,12 @@ type Source struct {
 
 // Mirrors and templates find these methods by type assertions, which would fail silently.
 var (
-	_ mirror.Sink      = Source{}
-	_ mirror.Renewer   = Source{}
-	_ mirror.Receiver  = Source{}
-	_ template.Awaiter = Source{}
-	_ template.Namer   = Source{}
+	_ mirror.Sink       = Source{}
+	_ mirror.ModeKeeper = Source{}
+	_ mirror.Renewer    = Source{}
+	_ mirror.Receiver   = Source{}
+	_ template.Awaiter  = Source{}
+	_ template.Namer    = Source{}
 )
 
 // InAgent returns the Source for the agent's own mirrors and templates, which calls the store without HTTP.

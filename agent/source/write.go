@@ -39,6 +39,21 @@ func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version,
 	return v, err
 }
 
+// KeptModes implements mirror.ModeKeeper.
+func (s Source) KeptModes(ctx context.Context, paths []string) (map[string]uint16, error) {
+	answers, err := s.agent().PathModes(ctx, paths)
+	if err != nil {
+		return nil, editError(err)
+	}
+	kept := map[string]uint16{}
+	for i, answer := range answers[:min(len(answers), len(paths))] {
+		if before := api.BeforeOf(answer); before.Known() {
+			kept[paths[i]] = before.Mode
+		}
+	}
+	return kept, nil
+}
+
 // checkHidden refuses edits that would replace a hidden value: one that this host may not read, and that was written after the edit's
 // time YieldsAfter. If the mirror could see that value, it would take it and give up the edit. Edits without that time always pass.
 func (s Source) checkHidden(ctx context.Context, edits []mirror.Edit) error {
@@ -100,7 +115,7 @@ func opOf(e *mirror.Edit) *apiv1.Op {
 	if e.Delete {
 		return &apiv1.Op{Op: &apiv1.Op_Delete{Delete: &apiv1.DeleteRequest{Path: e.Path, AllowMissing: true, IfVersion: shown}}}
 	}
-	put := &apiv1.PutRequest{Path: e.Path, Value: e.Value, IfVersion: shown, IfAbsent: shown == "", Past: e.Past}
+	put := &apiv1.PutRequest{Path: e.Path, Value: e.Value, IfVersion: shown, IfAbsent: shown == "", DefaultMode: e.NoMode, Past: e.Past}
 	if e.Mode != 0 {
 		mode := uint32(e.Mode)
 		put.Mode = &mode

@@ -28,3 +28,6 @@ func Private(mode uint16) bool {
 	const othersRead = 0o004
 	return mode != 0 && mode&othersRead == 0
 }
+
+// TakesRead reports whether the file_mode of a mirror keeps the group or other users from a file that its stored mode lets them read.
+func TakesRead(setting, stored uint16) bool { return setting != 0 && stored&^setting&0o044 != 0 }

@@ -30,33 +30,17 @@ func (c PrivateCause) String() string {
 	return "one of its inputs was private"
 }
 
-// PrivateChange is the loss of other users' permission to read a file.
+// PrivateChange is the loss of other users' permission to read the file of a value.
 type PrivateChange struct {
 	Path     string // of the file
 	From, To fs.FileMode
-	Cause    PrivateCause
-	Rendered bool // the file of a template keeps its mode when the cause is gone
+	Value    string // its path in the store
 }
 
 // String returns the note for the operator.
 func (c PrivateChange) String() string {
-	return fmt.Sprintf("%s changes from mode %04o to %04o, so other users cannot read it: %s. %s", c.Path, c.From, c.To, c.Cause, c.remedy())
-}
-
-func (c PrivateChange) remedy() string {
-	reopen := fmt.Sprintf("`chmod %04o %s`", c.From, shell.Quote(c.Path))
-	const open = "If everyone may read that, run `chmod a+r %s`, and some seconds later %s"
-	switch {
-	case !c.Rendered:
-		return fmt.Sprintf("If everyone may read that, put it again with --mode %04o", c.From)
-	case c.Cause.Value != "":
-		return "If everyone may read that, put it again with --mode default, and then run " + reopen
-	case c.Cause.File != "":
-		return fmt.Sprintf(open, shell.Quote(c.Cause.File), reopen)
-	case c.Cause.Template != "":
-		return fmt.Sprintf(open, shell.Quote(c.Cause.Template), reopen)
-	}
-	return "To open it again, run " + reopen
+	return fmt.Sprintf("%s changes from mode %04o to %04o, so other users cannot read it: the value %s is private. "+
+		"If everyone may read that, put it again with --mode %04o", c.Path, c.From, c.To, c.Value, c.From)
 }
 
 // ExposedAlarm returns the alarm about a published file whose value is public, although other users cannot enter its directory.

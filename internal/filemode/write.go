@@ -33,7 +33,9 @@ type Before struct {
 	Keyless bool
 }
 
-func (b Before) known() bool  { return b.State == Absent || b.State == Present }
+// Known reports whether the writer can tell the side of the path.
+func (b Before) Known() bool { return b.State == Absent || b.State == Present }
+
 func (b Before) exists() bool { return b.State == Present || b.Ended || b.Mode != 0 }
 
 // Public reports whether the path exists, and other users may read it.
@@ -144,7 +146,7 @@ func Decide(w Write, before Before) Decision {
 // recognised returns Decision.Recognised for the result of side.
 func (w Write) recognised(before Before, mode uint16) bool {
 	switch {
-	case !before.known() || mode&^0o100 != keyMode:
+	case !before.Known() || mode&^0o100 != keyMode:
 		return false
 	case Private(before.Mode):
 		return before.Recognised
@@ -155,7 +157,7 @@ func (w Write) recognised(before Before, mode uint16) bool {
 // side returns the mode of the path apart from its x bits, and the refusal that applies without MakePrivate.
 func (w Write) side(before Before) (uint16, Refusal) {
 	switch {
-	case !before.known():
+	case !before.Known():
 		mode, _ := w.atNewPath()
 		return mode, ModeUnknown
 	case Private(before.Mode):

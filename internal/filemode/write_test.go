@@ -115,6 +115,7 @@ func TestDecide(t *testing.T) {
 		{"private narrow put over a hidden value", Write{Origin: Named, Narrow: true, Mode: 0o600}, unknown, sets(0o600)},
 	} {
 		got := Decide(c.write, c.before)
+		got.Recognised = false // see TestRecognised
 		if got.Refusal != c.want.Refusal || (got.Refusal == Accepted && got != c.want) {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
 		}
@@ -169,6 +170,35 @@ func TestKeyIsFoundWhereverTheValueIsCut(t *testing.T) {
 			if f.Found != want {
 				t.Fatalf("%q in parts of %d bytes: want %t", text, size, want)
 			}
+		}
+	}
+}
+
+func TestRecognised(t *testing.T) {
+	marked, named := Before{State: Present, Mode: 0o600, Recognised: true}, Before{State: Present, Mode: 0o600}
+	for name, c := range map[string]struct {
+		write  Write
+		before Before
+		want   bool
+	}{
+		"key from a pipe":              {Write{Key: true}, Before{}, true},
+		"key in a script":              {Write{Key: true, Mode: 0o755}, Before{}, true},
+		"key for a public path":        {Write{Key: true, MakePrivate: true}, Before{State: Present, Keyless: true}, true},
+		"renewal":                      {Write{Key: true}, marked, true},
+		"renewal from mktemp":          {Write{Key: true, Mode: 0o600}, marked, true},
+		"copy":                         {Write{Origin: Stored, Mode: 0o600, Recognised: true}, Before{}, true},
+		"restore":                      {Write{Origin: Named, Mode: 0o600, Narrow: true, Recognised: true}, marked, true},
+		"private file":                 {Write{Key: true, Mode: 0o600}, Before{}, false},
+		"private directory":            {Write{Key: true, Closed: OwnerOnly}, Before{}, false},
+		"named mode":                   {Write{Origin: Named, Mode: 0o600, Key: true}, marked, false},
+		"stricter file":                {Write{Key: true, Mode: 0o400}, marked, false},
+		"renewal of a named mode":      {Write{Key: true}, named, false},
+		"copy over a named mode":       {Write{Origin: Stored, Mode: 0o600, Recognised: true}, named, false},
+		"restore over a named mode":    {Write{Origin: Named, Mode: 0o600, Narrow: true, Recognised: true}, named, false},
+		"path whose mode is not known": {Write{Key: true, MakePrivate: true}, Before{State: Unknown}, false},
+	} {
+		if got := Decide(c.write, c.before); got.Recognised != c.want {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

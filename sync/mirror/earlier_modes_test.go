@@ -90,7 +90,9 @@ func TestFirstRunIsNoUpgrade(t *testing.T) {
 	b.opt.FileMode, b.opt.PreserveMode = 0o640, true
 	b.withMode("script", "1", 0o755)
 	b.push()
-	if notes := b.notesOfPush(); notes != "" {
-		t.Error(notes)
+	m := b.twoWay()
+	must(t, m.Once(t.Context()))
+	if alarm := m.Status().TooOpen; alarm != "" {
+		t.Error(alarm)
 	}
 }

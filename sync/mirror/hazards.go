@@ -1,28 +1,21 @@
 package mirror
 
-import (
-	"syncagent/internal/filemode"
-	"syncagent/sync/mirror/internal/layout"
-)
+import "syncagent/sync/mirror/internal/layout"
 
 // hazards finds files that are published although that may do harm; see push_private.go. A nil one finds none.
 type hazards struct {
 	site
-	closed        map[string]filemode.Closed // by directory, as of this pass
-	exposed       layout.Set                 // files that other users can read on other hosts, but not here
-	privateValues layout.Set                 // public files whose values are private
+	shelters      *shelters
+	exposed       layout.Set // files that other users can read on other hosts, but not here
+	privateValues layout.Set // public files whose values are private
 }
 
-func newHazards(at site) *hazards {
-	return &hazards{site: at, closed: map[string]filemode.Closed{}, exposed: layout.Set{}, privateValues: layout.Set{}}
+func newHazards(at site, dirs *shelters) *hazards {
+	return &hazards{site: at, shelters: dirs, exposed: layout.Set{}, privateValues: layout.Set{}}
 }
 
 func (h *hazards) beginPass() {
-	if h == nil {
-		return
-	}
-	clear(h.closed)
-	if h.todo.isFull() {
+	if h != nil && h.todo.isFull() {
 		clear(h.exposed)
 		clear(h.privateValues)
 	}

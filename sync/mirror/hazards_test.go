@@ -81,13 +81,15 @@ func TestNewValueIsAsPrivateAsItsDirectory(t *testing.T) {
 	}
 }
 
-func TestPublishedValueStaysPublicWithAnAlarm(t *testing.T) {
+// An earlier release has left no record of the directories, so an upgrade closes no value.
+func TestValueInADirectoryThatWasClosedAllAlongStaysPublicWithAnAlarm(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []Mode{ModePush, ModeBoth} {
 		b := pushBench(t, mode)
 		b.withMode("tokens/api/key", "1", 0o644)
 		b.push()
-		must(t, os.Chmod(b.path("tokens"), 0o700))
+		must(t, os.Chmod(b.path("tokens"), 0o700), b.mirror().state().RemoveFile(closedFile))
+		b.push()
 		b.withMode("tokens/api/key", "edited", 0o644)
 		b.push()
 		b.expectStored("after an edit", map[string]uint16{"tokens/api/key": 0})
@@ -104,12 +106,15 @@ func TestPublishedValueStaysPublicWithAnAlarm(t *testing.T) {
 func TestPulledFileInAPrivateDirectoryRaisesNoAlarm(t *testing.T) {
 	t.Parallel()
 	b := pushBench(t, ModeBoth)
+	must(t, os.MkdirAll(b.dir, 0o700), os.Chmod(b.dir, 0o700))
 	b.src.write(put("/p/page", "1"))
 	b.push()
-	must(t, os.Chmod(b.dir, 0o700))
+	b.src.write(put("/p/new/page", "1"))
+	b.push()
 	if notes := b.notesOfPush(); notes != "" {
 		t.Error(notes)
 	}
+	b.expectStored("after the pulls", map[string]uint16{"page": 0, "new/page": 0})
 }
 
 func TestLostJournalClosesNoValue(t *testing.T) {

@@ -90,10 +90,11 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
 		s.openFiles = &openFiles{site: at, settler: s.settler, fetcher: s.fetcher, alwaysOpen: m.alwaysOpen, saves: use != forPreview}
-		s.hazards = newHazards(at)
+		s.shelters = newShelters(at, use != forPreview)
+		s.hazards = newHazards(at, s.shelters)
 		s.mounts = &mountGuard{site: at}
 		s.publisher = &publisher{site: at, sink: m.sink, fetcher: s.fetcher, settler: s.settler, feedback: &m.feedback, tooLarge: m.tooLarge}
-		s.publisher.conflicts, s.publisher.hazards = s.conflicts, s.hazards
+		s.publisher.conflicts, s.publisher.hazards, s.publisher.shelters = s.conflicts, s.hazards, s.shelters
 	}
 
 	// The stepper calls the applier, whose parts ask it about the step that is under way.

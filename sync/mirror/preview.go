@@ -216,9 +216,12 @@ func (s *session) attrChanges(i plan.Item, sameContent bool) (changes []string, 
 
 // storedModeChange describes what a put does to the mode of a value that exists, and so to the files of other hosts.
 func (s *session) storedModeChange(i plan.Item) []string {
-	mode := i.NewMode(s.o.PreserveMode, s.o.fileMode())
-	if !i.HasDesired || mode == 0 {
+	mode, _ := i.Modes(s.o.PreserveMode, s.o.fileMode())
+	switch {
+	case !i.HasDesired || mode == i.Desired.SourceMode:
 		return nil
+	case mode == 0:
+		return []string{"the value loses its mode"}
 	}
 	return []string{fmt.Sprintf("the value gets the mode %04o", mode)}
 }

@@ -12,7 +12,7 @@ import (
 	"syncagent/sync/mirror/internal/statedir"
 )
 
-// A strict umask makes templates and imported files private, and the mirror cannot tell that from a choice. So it narrows the mode of
+// A strict umask makes imported files private, and the mirror cannot tell that from a choice. So it narrows the mode of
 // a file that everyone could read, and names it in a note. That ends when the file is public again or gone, and otherwise after a
 // month. A private Options.FileMode is a choice, and gets no note.
 
@@ -27,13 +27,8 @@ type formerMode struct {
 	Until time.Time   `json:"until"`
 }
 
-// wantsPrivate reports whether the settings ask for private files.
-func (l *ledger) wantsPrivate() bool {
-	if l.o.renders() {
-		return !l.desired.Files[l.o.File].KeepsMode
-	}
-	return filemode.KeepsOthersOut(l.o.fileMode())
-}
+// wantsPrivate reports whether the settings ask for private files. A template closes no file unless they do.
+func (l *ledger) wantsPrivate() bool { return l.o.renders() || filemode.KeepsOthersOut(l.o.fileMode()) }
 
 // notePrivate remembers those of the placed files that have become private.
 func (l *ledger) notePrivate(placed []staged) {
@@ -107,14 +102,11 @@ func describePrivate(left []filemode.PrivateChange) []string {
 // privateChange describes what has happened to a file; false if that needs no note any more.
 func (l *ledger) privateChange(path string) (c filemode.PrivateChange, lasts bool) {
 	former := l.madePrivate[path]
-	c = filemode.PrivateChange{Path: filepath.Join(l.o.Dir, path), From: former.Mode, Cause: filemode.PrivateCause{Value: l.o.absolute(path)}}
+	c = filemode.PrivateChange{Path: filepath.Join(l.o.Dir, path), From: former.Mode, Value: l.o.absolute(path)}
 	info, err := os.Stat(c.Path)
 	if err != nil || l.wantsPrivate() || time.Since(former.Until) > statedir.ReplacedFor {
 		return c, false
 	}
 	c.To = info.Mode().Perm()
-	if l.kind.renderer != nil {
-		c.Cause, c.Rendered = l.kind.renderer.PrivateCause(), true
-	}
 	return c, filemode.KeepsOthersOut(c.To)
 }

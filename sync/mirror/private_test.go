@@ -65,7 +65,7 @@ func TestFileThatIsMeantToBePrivateGetsNoNote(t *testing.T) {
 		stored                uint16
 	}{
 		"by file_mode":        {before: 0o644, setting: 0o600, want: 0o600},
-		"by that and a value": {before: 0o644, setting: 0o600, stored: 0o640, want: 0o600},
+		"by that and a value": {before: 0o644, setting: 0o600, stored: 0o700, want: 0o700},
 		"a new file":          {stored: 0o600, want: 0o600},
 		"it was private":      {before: 0o640, stored: 0o600, want: 0o600},
 	} {

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -34,6 +33,7 @@ type publisher struct {
 
 	conflicts *conflicts
 	hazards   *hazards
+	shelters  *shelters
 }
 
 // edit is a local change on its way into the source.
@@ -42,6 +42,10 @@ type edit struct {
 	Edit
 	large bool      // the content goes as a stream, and the edit alone
 	base  plan.Base // without its version
+
+	stored     uint16 // the mode that the value has afterwards
+	bare       uint16 // the one that it gets when its directories are open
+	recognised bool   // see File
 }
 
 // publish writes local changes to the source: new files before deletes, so that a file which was only replaced or moved is
@@ -61,6 +65,10 @@ func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	adopted, err := pub.fetcher.SameContent(ctx, untracked(p.Push))
+	if err != nil {
+		return err
+	}
+	kept, err := pub.keptModes(ctx, p.Push)
 	if err != nil {
 		return err
 	}
@@ -85,8 +93,9 @@ func (pub *publisher) publish(ctx context.Context, p *plan.Plan) error {
 		if !ok {
 			continue
 		}
+		e.bare = kept.bareOf(e)
 		if same && !i.ModeChanged(pub.o.PreserveMode) {
-			e.base.Version = i.Desired.Version
+			e.base.Version, e.bare = i.Desired.Version, e.stored
 			if err := pub.markInSync([]edit{e}); err != nil {
 				return err
 			}
@@ -135,14 +144,8 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	if i.HasDesired {
 		e.Shown = i.Desired.Version
 	}
-	if err := record.CheckPath(abs); err != nil {
+	if err := pub.checkPath(i.Path); err != nil {
 		return e, false, pub.todo.fail(i.Path, err)
-	}
-	if record.Reserved(abs) {
-		return e, false, pub.todo.fail(i.Path, errReserved)
-	}
-	if why := layout.CheckName(i.Path); why != "" {
-		return e, false, pub.todo.fail(i.Path, errors.New(why))
 	}
 	if i.OnDisk.Kind != plan.Regular {
 		e.Delete = true
@@ -174,27 +177,47 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	}
 	e.base.Mode = i.OnDisk.Mode
 	e.base.Forced = i.OnDisk.Forced
-	e.Mode, e.Expires = cmp.Or(i.NewMode(pub.o.PreserveMode, pub.o.fileMode()), i.Desired.SourceMode), i.Desired.Expires
+	if err := pub.setModes(&e); err != nil {
+		return e, false, pub.readFailed(i, err)
+	}
+	e.Expires = i.Desired.Expires
 	if original, ok := pub.desired.At(layout.OriginalOf(i.Path)); ok && !i.HasDesired { // a conflict copy holds the same kind of secret
 		e.Expires = original.Expires
 		if original.SourceMode != 0 {
 			e.Mode = i.Closed.Limit(uint16(narrowed(i.OnDisk.Mode, original.Mode)))
+			e.stored, e.bare = e.Mode, e.Mode
 		}
 	}
 	if soon := time.Now().Add(time.Second); !e.Expires.IsZero() && e.Expires.Before(soon) {
 		e.Expires = soon // the source refuses a time that has passed
 	}
 	if pub.o.Mode == ModeBoth {
-		e.base.Kept = pub.keptOf(i, e.Mode)
+		e.base.Kept = pub.keptOf(e)
 	} else if i.Shelter() != 0 { // a host that may only write has no other record of it
-		e.base.Kept.Mode = fs.FileMode(e.Mode)
+		e.base.Kept.Mode = fs.FileMode(e.stored)
 	}
 	return e, true, nil
 }
 
-// keptOf returns what later versions keep of a file that is published with this mode.
-func (pub *publisher) keptOf(i plan.Item, mode uint16) plan.Kept {
-	i.Desired = pub.o.desiredOf(File{Mode: mode})
+// checkPath returns why a file cannot be published under its name.
+func (pub *publisher) checkPath(rel string) error {
+	abs := pub.o.absolute(rel)
+	if err := record.CheckPath(abs); err != nil {
+		return err
+	}
+	if record.Reserved(abs) {
+		return errReserved
+	}
+	if why := layout.CheckName(rel); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// keptOf returns what later versions keep of a file that is published.
+func (pub *publisher) keptOf(e edit) plan.Kept {
+	i := e.item
+	i.Desired = pub.o.desiredOf(File{Mode: e.stored, Recognised: e.recognised})
 	next := pub.inheritedAttrs(i)
 	if i.WasThere() { // a later file may only wait for the secret of another host
 		next.sameContent(i.Desired)
@@ -335,11 +358,12 @@ func (pub *publisher) markInSync(batch []edit) error {
 		if e.Delete {
 			pub.desired.Remove(e.Path, func(string) {})
 		} else {
-			f := File{Version: e.base.Version, Mode: e.Mode, Expires: e.Expires}
+			f := File{Version: e.base.Version, Mode: e.stored, Recognised: e.recognised, Expires: e.Expires}
 			pub.desired.Put(e.Path, pub.o.desiredOf(f), func(string) {})
 		}
 		pub.todo.done(e.item.Path)
 		pub.hazards.notePublished(e)
+		pub.shelters.notePublished(e)
 		pub.feedback.published(e.item.Path, e.base.Version)
 	}
 	return nil
@@ -360,7 +384,8 @@ func (pub *publisher) resolve(ctx context.Context, p *plan.Plan) error {
 		c := pub.clashOf(i, i.Desired.Version, conflict.EditToEdit, !i.LocalWins())
 		if same[i.Path] || i.LocalWins() {
 			p.Push = append(p.Push, plan.Item{
-				Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy, Closed: i.Closed, Published: i.Published,
+				Path: i.Path, Desired: i.Desired, HasDesired: true, OnDisk: i.OnDisk, ChangedBy: i.ChangedBy,
+				Closed: i.Closed, Published: i.Published, Closing: i.Closing,
 			})
 			if !same[i.Path] {
 				found = append(found, c)

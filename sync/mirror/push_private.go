@@ -12,11 +12,11 @@ import (
 	"syncagent/sync/mirror/internal/plan"
 )
 
-// A new value is as private as its file really is, below the directories from the root on. But a file and its value can come to differ:
-//   - A public value stays public if its directory is closed, because other hosts may serve it. That is an alarm.
+// A value is as private as its file really is, see push_shelters.go. But the two can come to differ:
+//   - A public value stays public in a directory that was closed all along, because other hosts may serve it. That is an alarm.
 //   - A private value stays private if its file is rewritten with a public mode: an editor may have exposed a key. That is a note.
 
-// noteFile takes an item that has been examined. It sets Closed and Published, and remembers whether file and value differ.
+// noteFile takes an item after shelters.noteFile, and remembers whether file and value differ.
 func (h *hazards) noteFile(i *plan.Item) {
 	if h == nil {
 		return
@@ -25,11 +25,6 @@ func (h *hazards) noteFile(i *plan.Item) {
 	delete(h.privateValues, i.Path)
 	if i.Ignored || i.OnDisk.Kind != plan.Regular {
 		return
-	}
-	i.Closed = h.closedAt(layout.Parent(i.Path))
-	i.Published = isOwn(*i) && (i.HasDesired || i.Absence == plan.Withdrawn)
-	if i.Published && filemode.Private(i.Desired.SourceMode) && h.dir.files().ShowsOnlyMask(i.Path, i.OnDisk.Mode) {
-		i.Closed |= 0o070 // setfacl for one user must not open the value to a group
 	}
 	if i.IsExposed() {
 		h.exposed[i.Path] = true
@@ -42,23 +37,9 @@ func (h *hazards) noteFile(i *plan.Item) {
 
 // notePublished takes an edit that the source has now.
 func (h *hazards) notePublished(e edit) {
-	if !e.Delete && e.item.Published && e.item.IsExposed() && !filemode.Private(e.Mode) {
+	if !e.Delete && e.item.Published && e.item.IsExposed() && !filemode.Private(e.stored) {
 		h.exposed[e.item.Path] = true
 	}
-}
-
-// closedAt returns who cannot enter a directory, or one above it up to the root.
-func (h *hazards) closedAt(dir string) filemode.Closed {
-	closed, known := h.closed[dir]
-	if known {
-		return closed
-	}
-	if dir != "." {
-		closed = h.closedAt(layout.Parent(dir))
-	}
-	closed = closed.Enter(h.dir.files().DirAccess(dir))
-	h.closed[dir] = closed
-	return closed
 }
 
 // describeExposed returns the alarm about the exposed files; empty if there are none.
@@ -68,7 +49,7 @@ func (h *hazards) describeExposed() string {
 	}
 	first := slices.Min(slices.Collect(maps.Keys(h.exposed)))
 	shelter := layout.Parent(first)
-	for shelter != "." && h.closedAt(layout.Parent(shelter)).Private() {
+	for shelter != "." && h.shelters.wayTo(layout.Parent(shelter)).closed.Private() {
 		shelter = layout.Parent(shelter)
 	}
 	return filemode.ExposedAlarm(filepath.Join(h.o.Dir, first), filepath.Join(h.o.Dir, shelter))
@@ -91,7 +72,7 @@ func (h *hazards) privateNotes() []string {
 			continue
 		}
 		changes = append(changes, filemode.PrivateChange{
-			Path: "on other hosts, " + file, From: info.Mode().Perm(), To: stored, Cause: filemode.PrivateCause{Value: h.o.absolute(path)},
+			Path: "on other hosts, " + file, From: info.Mode().Perm(), To: stored, Value: h.o.absolute(path),
 		})
 		if len(changes) == 2 { // the note does not count them
 			break
@@ -113,7 +94,8 @@ func (pub *publisher) adoptOpened(ctx context.Context, p *plan.Plan) error {
 	var adopted []edit
 	for _, i := range opened {
 		if same[i.Path] {
-			e := edit{item: i, Path: pub.o.absolute(i.Path), Mode: i.Desired.SourceMode, Expires: i.Desired.Expires, base: i.Base}
+			e := edit{item: i, Path: pub.o.absolute(i.Path), Expires: i.Desired.Expires, base: i.Base}
+			e.stored, e.bare = i.Desired.SourceMode, i.Desired.SourceMode
 			e.base.Version, e.base.Mode = i.Desired.Version, i.OnDisk.Mode
 			adopted = append(adopted, e)
 		}

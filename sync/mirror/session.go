@@ -74,6 +74,7 @@ type session struct {
 	applier     *applier
 	openFiles   *openFiles  // nil: the mirror pulls
 	hazards     *hazards    // nil: the mirror pulls
+	shelters    *shelters   // nil: the mirror pulls
 	mounts      *mountGuard // nil: the mirror pulls
 }
 
@@ -289,6 +290,8 @@ func (s *session) pass(ctx context.Context) (err error) {
 		return err
 	}
 	s.root.noteSubdirs()
+	s.shelters.beginPass()
+	defer s.shelters.save()
 	if err := s.refill.beginPass(ctx); err != nil {
 		return err
 	}
@@ -330,6 +333,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	}
 	s.edits.endPass(s.refill.endPass())
 	s.widerFiles.endPass()
+	s.shelters.endPass()
 	s.loops.endPass()
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
@@ -471,6 +475,7 @@ func (s *session) plan(ctx context.Context, confirmed layout.Set) (plan.Plan, er
 			}
 			s.explainFormer(&i)
 			i.Looping = s.loops.leaves(i)
+			s.shelters.noteFile(&i)
 			s.hazards.noteFile(&i)
 			if s.o.publishes() && i.OnDisk.SameAsBase && i.Base.Mode == 0 {
 				s.j.LearnMode(path, i.OnDisk.Mode)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"syncagent/internal/erasure"
-	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/plan"
 	"syncagent/sync/mirror/internal/step"
@@ -120,6 +119,7 @@ type Edit struct {
 	Value   []byte
 	Content io.Reader      // in place of Value, if that has more than 256 KiB: such an edit comes alone, and is read once
 	Mode    uint16         // permission bits; 0: those that the path has
+	NoMode  bool           // in place of Mode: the path loses the bits that it has
 	Expires time.Time      // zero: never
 	Shown   record.Version // the source must show this version at the path; zero: none
 	// Past adds the value to the history of the path alone, below the version that is shown. Such an edit comes alone.
@@ -141,6 +141,13 @@ type Sink interface {
 	// Write makes all edits as one atomic, durable write, or none of them. It returns the version of the first edit; those
 	// of the others differ in the index, which counts up. A call has at most 1,000 edits, and 8 MiB of values before the last.
 	Write(ctx context.Context, edits []Edit) (record.Version, error)
+}
+
+// ModeKeeper is a Sink whose paths keep their modes after a delete.
+type ModeKeeper interface {
+	// KeptModes returns the modes that puts without one would give to some paths; 0: none. It leaves out those that it does not know.
+	// A call names at most 1,000 paths.
+	KeptModes(ctx context.Context, paths []string) (map[string]uint16, error)
 }
 
 // Absence says why a source does not show a version that a mirror has.
@@ -189,7 +196,6 @@ type renderer interface {
 	Copies(texts []GoodText, wanted func(path string) bool) erasure.Copies
 	LastValues() Values
 	NeedsWithdrawn() bool
-	PrivateCause() filemode.PrivateCause
 	Placed(text record.Version)
 	Expired(by time.Time) map[string]time.Time
 	WithoutExpired(ctx context.Context, expired map[string]time.Time) (File, error)

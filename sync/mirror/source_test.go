@@ -62,6 +62,8 @@ type op struct {
 	value   []byte
 	mode    uint16
 	expires time.Time
+
+	recognised bool
 }
 
 func put(path, value string) op { return op{path: path, value: []byte(value)} }
@@ -86,7 +88,7 @@ func (s *fakeSource) writeLocked(ops ...op) record.Version {
 	v := record.Version{HLC: s.hlc, Write: sha256.Sum256(fmt.Append(nil, s.hlc))}
 	for i, o := range ops {
 		v.Index = uint16(i)
-		f := fakeFile{File{Path: o.path, Version: v, Mode: o.mode, Size: int64(len(o.value)), Expires: o.expires}, o.value}
+		f := fakeFile{File{Path: o.path, Version: v, Mode: o.mode, Size: int64(len(o.value)), Expires: o.expires, Recognised: o.recognised}, o.value}
 		if o.value == nil {
 			delete(s.files, o.path)
 			s.deletes[o.path] = v
@@ -145,6 +147,9 @@ func (s *fakeSource) Write(_ context.Context, edits []Edit) (record.Version, err
 			return record.Version{}, fmt.Errorf("%s: %w", e.Path, ErrRefused)
 		}
 		o := op{path: e.Path, value: e.Value, mode: e.Mode, expires: e.Expires}
+		if old := s.files[e.Path]; old.Recognised && e.Mode == 0 && !e.NoMode {
+			o.mode, o.recognised = old.Mode, true
+		}
 		if e.Delete {
 			o.value = nil
 		} else if o.value == nil {

@@ -356,6 +356,7 @@ func (s *session) notes() (notes []string) {
 			"always write them with mode 0640, or render them by a template that has file_mode",
 			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
 	}
+	notes = append(notes, s.limitedNotes()...)
 	if err := s.owner.lookUpError(); err != nil {
 		notes = append(notes, fmt.Sprintf("files keep their previous owner and group: %v", err))
 	}
@@ -363,6 +364,16 @@ func (s *session) notes() (notes []string) {
 		notes = append(notes, why)
 	}
 	return append(notes, s.ledger.rewriteNotes()...)
+}
+
+// limitedNotes names the files that fewer users can read than their stored modes allow. Two wishes conflict there, and the setting wins.
+func (s *session) limitedNotes() []string {
+	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(s.desired.Limited)), func(path string) bool { return s.widerFiles.found[path] })
+	if len(paths) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("file_mode %04o lets fewer users read these files than their stored modes allow: %s; "+
+		"if an application needs that access, remove or widen file_mode", s.o.FileMode, nameSome(paths))}
 }
 
 // namedInNote is how many paths a note names.

@@ -27,7 +27,7 @@ type Template struct {
 	// default: {{
 	LeftDelim  string `yaml:"left_delimiter" example:"'<<'" group:"the template" quiet:"false" flag:"<TEXT> that begins an action of the template"`
 	RightDelim string `yaml:"right_delimiter" example:"'>>'" group:"the template" quiet:"false" flag:"<TEXT> that ends an action"`
-	// default: unchanged, or 0644 for a new file; private if a value is. A public mode is an error with a private value
+	// default: unchanged, or 0644 for a new file, which is private if a value is. A private value needs a private mode or file
 	FileMode FileMode `yaml:"file_mode" example:"'0640'" group:"files" quiet:"false" flag:"<MODE> of FILE (default: unchanged, or 0644 for a new one; private if a value is)"`
 	// which lists keep a renewed value after its expiry, during a network partition or without the agent: none with true,
 	// all with false; default: those of safeLs and safeTree

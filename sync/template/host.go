@@ -96,6 +96,9 @@ func (r *run) file(name string) (string, error) {
 	if filemode.Private(r.used.files[name].mode) {
 		r.used.privateFile = name
 	}
+	if name != "" && !slices.Contains(r.used.copied, name) {
+		r.used.copied = append(r.used.copied, name)
+	}
 	return f.text, err
 }
 
@@ -201,6 +204,7 @@ type stamp struct {
 	size     int64
 	modified time.Time
 	mode     uint16
+	gates    gates
 	fault    string
 }
 
@@ -209,7 +213,7 @@ func stampOf(file string) stamp {
 	if err != nil {
 		return stamp{fault: ioerr.Reason(err).Error()}
 	}
-	return stamp{size: info.Size(), modified: info.ModTime(), mode: uint16(info.Mode().Perm())}
+	return stamp{size: info.Size(), modified: info.ModTime(), mode: uint16(info.Mode().Perm()), gates: gatesOf(file)}
 }
 
 // filesChanged reports whether one of the used files of this host is not what it was.

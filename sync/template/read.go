@@ -56,9 +56,10 @@ func (r *run) get(key string) (Value, bool, error) {
 
 // exists is get for a function that shows nothing of the value, and so cannot expose a private one.
 func (r *run) exists(key string, get func(string) (Value, bool, error)) (bool, error) {
-	exposed := r.used.privateValue
+	exposed, mode := r.used.privateValue, r.mode
 	_, there, err := get(key)
-	r.used.privateValue = exposed
+	r.tested &= r.mode
+	r.used.privateValue, r.mode = exposed, mode
 	return there, err
 }
 
@@ -121,11 +122,17 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 		if len(values) == cap(values) {
 			values = slices.Grow(values, len(values)) // append would grow a long list by a quarter at a time
 		}
+		if r.hidesListed && filemode.Private(v.Mode) {
+			v.Text, v.Mode = hiddenText, 0
+		}
 		values = append(values, v)
 		if !texts {
 			v.Mode = 0 // nothing of it can be in the file
 		}
-		return r.take(v)
+		if filemode.Private(v.Mode) {
+			r.used.privateListed = v.Path
+		}
+		return r.takeContent(v)
 	}
 	for _, part := range r.visibleIn(prefix) {
 		err = r.listStore(part, texts, safe, add)
@@ -149,13 +156,18 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 	return prefix, values, err
 }
 
-// take counts a value that was read.
+// take counts a value that was read by its name.
 func (r *run) take(v Value) error {
-	if v.Mode != 0 {
-		r.mode &= v.Mode
-	}
 	if filemode.Private(v.Mode) {
 		r.used.privateValue = v.Path
+	}
+	return r.takeContent(v)
+}
+
+// takeContent counts a value that was read or listed.
+func (r *run) takeContent(v Value) error {
+	if v.Mode != 0 {
+		r.mode &= v.Mode
 	}
 	r.texts = append(r.texts, readText{v.Path, v.Text})
 	return r.reads(len(v.Text))
@@ -168,6 +180,7 @@ type Used struct {
 	prefixes map[string]struct{}       // everything at and below them
 	files    map[string]stamp          // of this host
 	sources  map[string]templateFile   // those of the files that were run as templates
+	copied   []string                  // those whose content the template has read as data
 
 	withTexts, withoutTexts [][]Value // the results of all reads
 	readFailed              bool      // the store has refused one, or has not answered
@@ -185,6 +198,8 @@ type Used struct {
 	texts     []string          // the same
 
 	privateValue, privateFile string // the last private ones whose content was read, other than templates; empty: none
+	privateListed             string // the same among listed values
+	closedDir                 string // what makes privateFile private, unless its own mode does
 	privateTemplate           string // the path of a stored template that is private
 
 	unfinished string // a template among the files that was open for writing; empty: none

@@ -291,6 +291,11 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		result, err = renderAs(ctx, t, source.foreign, r)
 	}
 	result.Mode &= v.Mode
+	result.versionMode &= v.Mode
+	if result.versionMode != result.Mode && !filemode.Private(uint16(s.modeOfFile())) {
+		result.versionMode = result.Mode
+	}
+	s.limitByDirectories(&result)
 	result.Used.addTemplate(t.LeftDelim, t.RightDelim, string(t.Functions), t.Prefix, t.Text)
 	if len(t.Keys) > 0 {
 		result.Used.addTemplate(t.Keys...)
@@ -311,7 +316,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 		result.Used.privateTemplate = s.o.From
 	}
 	if err == nil {
-		err = s.checkMode(&result.Used)
+		err = s.checkMode(&result)
 	}
 	if name := result.Used.unfinished; name != "" && !s.o.Once {
 		err = fmt.Errorf("a program has the template %s open for writing: the file stays as it is until that is done", name)
@@ -367,14 +372,19 @@ func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 
 // versionOf returns the version of the file. It follows from the text alone, so that a write which changes nothing in the file runs no
 // command.
-func (s *Source) versionOf(r *rendering) (v record.Version) {
-	known := cmp.Or(s.o.Mode, 0o644&r.Mode|0o600) // the mode by which journals of all releases know the file
-	sum := sha256.New()
+//
+// The journals of all releases know the file by its text and a mode. An upgrade must not change that mode, so the directories of files
+// do not count for it. Nor does it matter for a private file whether the text has the content of its private values, or only their names.
+func (s *Source) versionOf(r *rendering) record.Version {
 	if r.err != nil {
-		fmt.Fprintf(sum, "failed\n%v", r.err)
-	} else {
-		fmt.Fprintf(sum, "%04o\n%s", known, r.Text)
+		return record.Version{Write: sha256.Sum256(fmt.Appendf(nil, "failed\n%v", r.err))}
 	}
+	return versionOfText(cmp.Or(s.o.Mode, 0o644&cmp.Or(r.versionMode, r.Mode)|0o600), r.Text)
+}
+
+func versionOfText(mode uint16, text []byte) (v record.Version) {
+	sum := sha256.New()
+	fmt.Fprintf(sum, "%04o\n%s", mode, text)
 	copy(v.Write[:], sum.Sum(nil))
 	return v
 }

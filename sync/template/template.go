@@ -83,6 +83,8 @@ type Result struct {
 	// Mode has the permission bits that every used value allows; those without a mode allow all.
 	Mode uint16
 	Used Used // also if rendering failed
+
+	versionMode uint16 // see Source.versionOf; 0: it is Mode
 }
 
 // MissingError says which values a template needs and the store does not have. `syncagent render` prints how to put the first one.
@@ -117,10 +119,22 @@ func renderAs(ctx context.Context, t Template, foreign error, from Reader) (Resu
 		r.foreign = foreign
 		text, err := r.execute()
 		if !first || !r.timed || err != nil {
-			return Result{Text: text, Mode: r.mode, Used: r.used}, err
+			return r.result(text, err, foreign), err
 		}
 		now = r.used.latest().Time() // the time is that of the latest write, so that rendering again gives the same bytes
 	}
+}
+
+// result returns what a run has made. Foreign is that of its start.
+func (r *run) result(text []byte, failure, foreign error) Result {
+	result := Result{Text: text, Mode: r.mode, Used: r.used, versionMode: r.mode & r.tested}
+	if failure != nil {
+		return result
+	}
+	if mode, only := showsOnlyNames(r, text, foreign); only {
+		result.Mode, result.Used.privateListed = mode, ""
+	}
+	return result
 }
 
 // run is one rendering.
@@ -133,14 +147,17 @@ type run struct {
 	now     time.Time
 	timed   bool // the template asked for the time
 	parsed  *template.Template
-	used    Used
-	mode    uint16
-	scratch scratch
-	counted map[*parse.Tree]bool // those that have the calls of count
-	texts   []readText           // see whichValue
-	missing []string
-	readErr error // of the reader
-	foreign error // why the template may not read the host; nil: it may
+
+	tested      uint16 // the permission bits that the values allow whose existence was tested
+	hidesListed bool   // see showsOnlyNames
+	used        Used
+	mode        uint16
+	scratch     scratch
+	counted     map[*parse.Tree]bool // those that have the calls of count
+	texts       []readText           // see whichValue
+	missing     []string
+	readErr     error // of the reader
+	foreign     error // why the template may not read the host; nil: it may
 
 	placeholders placeholders
 	twins        template.FuncMap // of the parsers, see optionalPrefix
@@ -163,7 +180,7 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 		return nil, err
 	}
 	return &run{
-		ctx: ctx, t: t, root: root, visible: visible, from: from, now: now, mode: record.MaxMode,
+		ctx: ctx, t: t, root: root, visible: visible, from: from, now: now, mode: record.MaxMode, tested: record.MaxMode,
 		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
 		twins: template.FuncMap{},
 	}, nil

@@ -349,7 +349,7 @@ func TestStoredTemplateKnowsTheNamesOfItsHost(t *testing.T) {
 // The result says what it depends on, also if it failed, and who may read it.
 func TestUsed(t *testing.T) {
 	store := values{"/a": "1", "/secret": "x", "/d/x": "1"}
-	text := `{{ key "a" }}{{ key "none" }}{{ if keyExists "secret" }}{{ end }}{{ range ls "d" }}{{ end }}`
+	text := `{{ key "a" }}{{ key "none" }}{{ if key "secret" }}{{ end }}{{ range ls "d" }}{{ end }}`
 	got, err := Render(t.Context(), Template{Name: "t", Text: text}, store)
 	if missing, ok := errors.AsType[*MissingError](err); !ok || missing.Paths[0] != "/none" {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/interrupt"
 	"syncagent/internal/sys/ioerr"
@@ -211,7 +212,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		bar = env.NewProgress("exporting", "paths")
 		bar.Set(0, total)
 	}
-	written, left := 0, 0
+	written, left, secret := 0, 0, false
 	var faulty error // of the destination, not of the agent
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		if err := ctx.Err(); err != nil {
@@ -238,6 +239,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 			return nil
 		}
 		written++
+		secret = secret || filemode.Private(uint16(e.GetMode()))
 		if in.Failed == nil {
 			faulty = err
 		}
@@ -261,6 +263,9 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 			_ = out.finish(err) // it removes the new file
 			return err
 		}
+	}
+	if out.file != nil {
+		out.file.KeepAccess(secret)
 	}
 	err = out.finish(faulty)
 	if err != nil {
@@ -320,7 +325,6 @@ func openExport(env *cli.Env, dest, as string) (destination, error) {
 		if err != nil {
 			return out, cli.CreateFailure("destination", dest, err)
 		}
-		f.KeepOwner()
 		to, out.finish, out.file = f, f.Finish, f
 	}
 	switch as {

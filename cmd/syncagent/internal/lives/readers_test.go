@@ -194,7 +194,7 @@ func emptyMemory(v *vault) {
 	v.expect(anyReader, "grant password token")
 }
 
-// becomePrivate needs files that inherit an ACL, by which the group 12345 may read them.
+// becomePrivate needs files that inherit an ACL, by which the group 12345 may read them. A template closes no public file: it fails.
 func becomePrivate(v *vault) {
 	const none = "\xff\xff\xff\xff"
 	const teamReads = "\x02\x00\x00\x00" + "\x01\x00\x07\x00" + none + "\x04\x00\x05\x00" + none + "\x08\x00\x05\x00\x39\x30\x00\x00" +
@@ -218,7 +218,7 @@ func becomePrivate(v *vault) {
 		for _, r := range readers {
 			info, err := os.Stat(filepath.Join(v.out(r), map[bool]string{false: "token", true: "text"}[r.template]))
 			must(v.t, err)
-			if shared := info.Mode()&0o044 != 0; shared != want { // with an ACL, the bits of the group are its mask
+			if shared := info.Mode()&0o044 != 0; shared != (want || r.template) { // with an ACL, the bits of the group are its mask
 				v.t.Errorf("the file of %s has the mode %v", r.name, info.Mode())
 			}
 		}

@@ -76,7 +76,7 @@ func closedToAll(env *cli.Env, of mirror.Status) modeNotice {
 		file := filepath.Join(of.Dir, record.Relative(of.Prefix, e.GetPath()))
 		before, isPublic := publicMode(file)
 		if isPublic {
-			env.Note("%s", filemode.PrivateChange{Path: file, From: before, To: stored, Cause: filemode.PrivateCause{Value: e.GetPath()}})
+			env.Note("%s", filemode.PrivateChange{Path: file, From: before, To: stored, Value: e.GetPath()})
 		}
 		return isPublic
 	}
@@ -91,32 +91,13 @@ func publicMode(file string) (fs.FileMode, bool) {
 	return info.Mode().Perm(), info.Mode().IsRegular() && !filemode.KeepsOthersOut(info.Mode())
 }
 
-// noteClosedByTemplate says so if the last text of a source closes a file that everyone can read, and reports whether it has. Allowed is
-// the mode of that text.
-func noteClosedByTemplate(env *cli.Env, t *config.TemplateConfig, source *template.Source, allowed fs.FileMode) bool {
-	before, isPublic := publicMode(source.Path())
-	if !isPublic || t.FileMode != 0 || !filemode.KeepsOthersOut(allowed) {
-		return false
-	}
-	after := before & 0o700
-	if allowed&groupReads != 0 {
-		after = before & 0o770
-	}
-	env.Note("%s", filemode.PrivateChange{Path: source.Path(), From: before, To: after, Cause: source.PrivateCause(), Rendered: true})
-	return true
-}
-
-// checkServiceMode refuses a service whose file cannot get a right mode, and is noteClosedByTemplate for any other.
+// checkServiceMode refuses a service whose file cannot get a right mode. After any other failure the service starts, and says why.
 func checkServiceMode(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) error {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
-	source := mirrors.TemplateSource(t, file, store)
-	_, allowed, err := source.RenderWithMode(ctx)
+	_, err := mirrors.TemplateSource(t, file, store).Render(ctx)
 	if errors.Is(err, template.ErrMode) {
 		return api.Errorf(api.CodePrecondition, "%w", err)
-	}
-	if err == nil { // else the service says why, and has the note in its status once it renders
-		noteClosedByTemplate(env, t, source, fs.FileMode(allowed))
 	}
 	return nil
 }

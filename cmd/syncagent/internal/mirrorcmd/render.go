@@ -251,12 +251,14 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		return err
 	}
 	text, mode, err := m.Template().RenderWithMode(ctx)
+	if errors.Is(err, template.ErrOpened) && !f.dryRun && m.Once(ctx) == nil { // only the mirror's journal tells a chmod that it has to undo
+		return nil
+	}
 	if err != nil {
 		return renderFailure(err, f)
 	}
 	if f.dryRun {
-		explained := noteClosedByTemplate(env, t, m.Template(), fs.FileMode(mode))
-		if !explained && !f.preview.Reveal && filemode.KeepsOthersOut(fs.FileMode(mode)) {
+		if !f.preview.Reveal && filemode.KeepsOthersOut(fs.FileMode(mode)) {
 			env.Note("the text is private, because %s", m.Template().PrivateCause())
 		}
 		chosen := fs.FileMode(t.FileMode)

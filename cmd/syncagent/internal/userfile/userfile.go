@@ -10,6 +10,9 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
+	"syncagent/internal/filemode"
 	"syncagent/internal/sys/atomicfile"
 	"syncagent/internal/sys/ioerr"
 	"syncagent/internal/text/lazyregexp"
@@ -87,8 +90,9 @@ func (f *File) IsTemporary() bool { return f.name != "" }
 // Replaces reports whether Finish will replace a file that exists.
 func (f *File) Replaces() bool { return f.name != "" && IsRegular(f.name) }
 
-// KeepOwner gives the file the owner and group of the one that it replaces, if this user may do that.
-func (f *File) KeepOwner() {
+// KeepAccess gives the file the owner, group and mode of the one that it replaces, if this user may do that. With secret, a public mode
+// is not kept.
+func (f *File) KeepAccess(secret bool) {
 	info, err := os.Stat(f.name)
 	if err != nil {
 		return
@@ -98,7 +102,16 @@ func (f *File) KeepOwner() {
 		return // in a directory such as /tmp, anybody may have made the file to get the new content
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	_ = f.Chown(int(owner.Uid), int(owner.Gid)) // otherwise it belongs to this user, like a new file
+	sameGroup := f.Chown(int(owner.Uid), int(owner.Gid)) == nil || f.Chown(-1, int(owner.Gid)) == nil // otherwise it is like a new file
+	_, err = unix.Getxattr(f.name, "system.posix_acl_access", nil)
+	hasACL, mode := err == nil, info.Mode().Perm()
+	if secret && !filemode.KeepsOthersOut(mode) {
+		return
+	}
+	if !sameGroup || hasACL { // the bits of the group were meant for other users
+		mode &= 0o707 | (mode&0o007)<<3
+	}
+	_ = f.Chmod(mode) // otherwise it stays private
 }
 
 // Erases reports whether Finish would replace a file that has content by another content. It is for small files.

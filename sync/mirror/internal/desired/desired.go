@@ -4,6 +4,7 @@ package desired
 import (
 	"time"
 
+	"syncagent/internal/filemode"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/layout"
@@ -22,6 +23,7 @@ type State struct {
 	below     map[string]int    // directory -> number of files in it and below
 	Shadowed  layout.Set        // files that cannot be, since there are paths below them
 	NoGroup   layout.Set        // files with a stored mode whose group may not read them
+	Limited   layout.Set        // files whose stored mode lets more users read than the mirror's file_mode
 	Refused   map[string]string // path -> why no file can have this name
 	Spellings Spellings         // of files
 }
@@ -31,7 +33,7 @@ func New(prefix string, f *filter.Filter) *State {
 	return &State{
 		Prefix: prefix, filter: f,
 		Files: map[string]plan.Desired{}, below: map[string]int{}, Shadowed: layout.Set{}, Refused: map[string]string{},
-		Spellings: Spellings{}, NoGroup: layout.Set{},
+		Spellings: Spellings{}, NoGroup: layout.Set{}, Limited: layout.Set{},
 	}
 }
 
@@ -69,6 +71,11 @@ func (w *State) Set(rel string, d plan.Desired, dirty func(string)) {
 	} else {
 		delete(w.NoGroup, rel)
 	}
+	if filemode.TakesRead(d.Setting, d.SourceMode) {
+		w.Limited[rel] = true
+	} else {
+		delete(w.Limited, rel)
+	}
 	dirty(rel)
 	if !had {
 		w.count(rel, 1, dirty)
@@ -97,6 +104,7 @@ func (w *State) Remove(path string, dirty func(string)) {
 	}
 	delete(w.Files, rel)
 	delete(w.NoGroup, rel)
+	delete(w.Limited, rel)
 	w.Spellings.Remove(rel)
 	delete(w.Shadowed, rel)
 	dirty(rel)

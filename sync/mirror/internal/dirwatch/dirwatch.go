@@ -47,6 +47,8 @@ type Watch struct {
 	wake    chan struct{} // receives some time after a change
 	run     sync.WaitGroup
 
+	rootMode fs.FileMode // as last seen; only the goroutine that reads events uses it
+
 	mu        sync.Mutex
 	changes   Changes
 	unwatched string
@@ -95,11 +97,12 @@ func Start(o Options) *Watch {
 		w.missed(err)
 	} else {
 		w.Rescan()
+		w.rootMode = modeOf(o.Dir)
 		var gather time.Duration // a mirror that publishes must know at once which files are open
 		if w.pulls {
 			gather = pullGather
 		}
-		w.run.Go(func() { w.inotify.read(gather, w.note, w.overflow) })
+		w.run.Go(func() { w.inotify.read(gather, w.note, w.noteAttrs, w.overflow) })
 	}
 	return w
 }
@@ -183,6 +186,32 @@ func (w *Watch) overflow() {
 	w.dropped = true
 	clear(w.writing)
 	w.wakeLater()
+}
+
+// noteAttrs has a mirror that publishes look at everything after a chmod of the root, which decides who can read all files. Other
+// directories are reported as entries of their parents.
+func (w *Watch) noteAttrs(dir string) {
+	if !w.o.Publishes || dir != w.o.Dir {
+		return
+	}
+	mode := modeOf(dir)
+	if mode == w.rootMode {
+		return
+	}
+	w.rootMode = mode
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.changes.Lost = true
+	w.wakeLater()
+}
+
+// modeOf returns the mode of a directory, or 0.
+func modeOf(dir string) fs.FileMode {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return 0
+	}
+	return info.Mode()
 }
 
 // note records events of an entry of a directory.

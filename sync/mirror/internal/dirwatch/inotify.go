@@ -85,9 +85,9 @@ func (w *watches) end() {
 	}
 }
 
-// read calls fn for every event until the watch is closed, and with lost if the kernel has dropped some. After a few events it
-// lets more gather for so long.
-func (w *watches) read(gather time.Duration, fn func(path string, events uint32), lost func()) {
+// read calls fn for every event until the watch is closed, and with lost if the kernel has dropped some. Attrs is called when
+// the attributes of a watched directory itself change. After a few events, read lets more gather for so long.
+func (w *watches) read(gather time.Duration, fn func(path string, events uint32), attrs func(dir string), lost func()) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := w.f.Read(buf)
@@ -106,6 +106,8 @@ func (w *watches) read(gather time.Duration, fn func(path string, events uint32)
 				lost()
 			case known && event.Name != "":
 				fn(filepath.Join(dir.path, event.Name), event.Mask)
+			case known && event.Mask&unix.IN_ATTRIB != 0:
+				attrs(dir.path)
 			}
 		}
 		if n < len(buf)/2 {

@@ -90,7 +90,8 @@ func (i *Item) ChosenPrivate(has fs.FileMode) bool { return isPrivate(has) && ha
 
 // ModeAsFound is ModeFor before the mirror has decided what it keeps of the file that is there.
 func (i *Item) ModeAsFound(has fs.FileMode) fs.FileMode {
-	if i.Desired.KeepsMode && i.ChosenPrivate(has) {
+	sameText := i.HasBase && i.Base.Version == i.Desired.Version // a private file is narrowed with its next text
+	if i.Desired.KeepsMode && (i.ChosenPrivate(has) || (sameText && isPrivate(has))) {
 		return has
 	}
 	return i.Base.Kept.ModeFor(i.Desired, has)

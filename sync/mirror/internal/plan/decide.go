@@ -145,6 +145,8 @@ func decidePush(i Item, restore bool, preserve bool) action {
 		return push
 	case i.OnDisk.Kind == Regular: // unchanged here
 		switch {
+		case i.Absence == Withdrawn && i.MustClose():
+			return push
 		case !i.RemoteChange(), i.Absence == Withdrawn: // a host that may not read the path sees no change
 			return nothing
 		case restore:

@@ -16,6 +16,13 @@ func (i *Item) Chmodded() bool {
 	return i.HasBase && i.OnDisk.SameAsBase && i.Base.Mode != 0 && i.OnDisk.Mode != i.Base.Mode
 }
 
+// closedByHand reports whether a chmod has made the file private, or narrowed a private one, so that a reader has lost it.
+func (i *Item) closedByHand() bool {
+	written := cmp.Or(i.Base.Mode, i.Desired.Mode) // another file_mode is no chmod
+	lost := written & i.Desired.Mode &^ i.OnDisk.Mode & (groupReads | othersRead)
+	return lost != 0 && i.OnDisk.Mode&othersRead == 0 && stricter(i.OnDisk.Mode, written) && !i.OnDisk.AttrsOK
+}
+
 // LosesChmod reports whether the file was made private since it was last equal to the source, and the desired version would open it.
 func (i *Item) LosesChmod() bool {
 	wasPublic := i.HasBase && !i.Base.Adopted() && i.Base.Mode&othersRead != 0
@@ -70,33 +77,48 @@ func (i *Item) wouldBeExposed() bool {
 // groupWrites is the permission bit for which cron, sshd and others ignore a file.
 const groupWrites = 0o020
 
-// NewMode returns the mode to publish with the file. 0 means that the path keeps its mode, or gets the usual mode if it is new. With
-// preserve, any mode that a user chose is published. Otherwise only a private or stricter mode is: a key must not become readable on other hosts.
-func (i *Item) NewMode(preserve bool, usual fs.FileMode) uint16 {
-	mode := i.modeOfFile(preserve, usual)
+// Modes returns the mode that the value gets with the file, and the one that it would get if its directories were open. 0 stands for none.
+// With preserve, any mode that a user chose is published. Otherwise only a private or stricter mode is: a key must not become readable
+// on other hosts. Usual is the mode that says nothing about a new path.
+func (i *Item) Modes(preserve bool, usual fs.FileMode) (stored, bare uint16) {
+	open := *i
+	if i.Bare != nil {
+		open.Desired = *i.Bare
+	}
+	onlyDirectories := i.followsDirectories() && i.HasDesired && i.OnDisk.SameAsBase && !i.Chmodded()
+	if !onlyDirectories {
+		bare = open.modeOfFile(preserve, usual)
+	}
 	closed := i.Shelter()
-	if filemode.Private(mode) && !i.storedPrivate() { // the value is being closed anyway
+	if filemode.Private(bare) && !open.storedPrivate() { // the value is being closed anyway
 		closed = i.Closed
 	}
-	mode = closed.Limit(cmp.Or(mode, i.Desired.SourceMode))
-	if mode == i.Desired.SourceMode {
-		return 0
-	}
-	return mode
+	bare = cmp.Or(bare, open.Desired.SourceMode)
+	return closed.Limit(bare), bare
 }
 
+// followsDirectories reports whether a change of the directories alone may change the value.
+func (i *Item) followsDirectories() bool { return i.Closing || i.Bare != nil }
+
 // Shelter returns the classes of users that the directories of the file keep out of its value. Other hosts may rely on the access that a
-// published value has, so those who can read that are not among them.
+// published value has, so a directory that was closed all along takes none of it away.
 func (i *Item) Shelter() filemode.Closed {
-	if !i.Published {
+	if !i.Published || i.followsDirectories() {
 		return i.Closed
 	}
-	stored := fs.FileMode(i.Desired.SourceMode)
-	if !i.HasDesired { // the host may only write the path
-		stored = cmp.Or(i.Base.Kept.Mode, i.Base.Mode)
-	}
-	return i.Closed &^ filemode.Closed(classesThatRead(cmp.Or(stored, DefaultMode)))
+	return i.Closed &^ filemode.Closed(classesThatRead(i.lastStored()))
 }
+
+// lastStored returns the mode of a published value. A host that may only write the path has to go by its journal.
+func (i *Item) lastStored() fs.FileMode {
+	if !i.HasDesired {
+		return cmp.Or(i.Base.Kept.Mode, i.Base.Mode, DefaultMode)
+	}
+	return cmp.Or(fs.FileMode(i.Desired.SourceMode), DefaultMode)
+}
+
+// MustClose reports whether a directory has been closed, and the value has yet to follow.
+func (i *Item) MustClose() bool { return i.Closing && i.lastStored()&fs.FileMode(i.Closed) != 0 }
 
 // classesThatRead returns all permission bits of the classes that may read a file.
 func classesThatRead(mode fs.FileMode) fs.FileMode { return ((mode & 0o444) >> 2) * 0o7 }
@@ -107,7 +129,7 @@ func (i *Item) IsExposed() bool {
 	return i.Closed.Private() && !i.Shelter().Private() && i.IsPublic() && editedHere
 }
 
-// modeOfFile is NewMode without regard to the directories.
+// modeOfFile returns the mode that the file itself asks for, or 0 if the path is to keep its own.
 func (i *Item) modeOfFile(preserve bool, usual fs.FileMode) uint16 {
 	old, stored := i.Desired.Mode, fs.FileMode(i.Desired.SourceMode)
 	if !i.HasDesired {
@@ -145,9 +167,13 @@ func (i *Item) offered(mode fs.FileMode) fs.FileMode {
 	return mode
 }
 
-// ModeChanged reports whether the path would get another mode from a file whose content it has. A file that is as the mirror last saw it
-// changes no value, whatever the settings.
+// ModeChanged reports whether the path would get another mode from a file whose content it has. A file that is as the mirror last saw it,
+// and so are its directories, changes no value, whatever the settings.
 func (i *Item) ModeChanged(preserve bool) bool {
 	isNew := preserve && !i.HasBase
-	return (isNew || i.Chmodded()) && i.NewMode(preserve, 0) != 0
+	if !isNew && !i.Chmodded() && !i.followsDirectories() {
+		return false
+	}
+	stored, _ := i.Modes(preserve, 0)
+	return stored != i.Desired.SourceMode
 }

@@ -143,8 +143,13 @@ type Item struct {
 
 	// Closed is who cannot enter the directories from the root down to the file. Only a mirror that publishes sets it.
 	Closed filemode.Closed
-	// Published says that the value has had the content of this file, or an earlier one. Then Closed takes no access away from it.
+	// Published says that the value has had the content of this file, or an earlier one. Then Closed takes no access away from it,
+	// unless Closing or Bare is set.
 	Published bool
+	// Closing says that one of those directories has been closed since the mirror last compared the files below it.
+	Closing bool
+	// Bare is set if this mirror has narrowed the value for its directories, and nobody has written it since. It is the value without that.
+	Bare *Desired
 }
 
 // WasThere reports whether the file is still as it was before the mirror's first run.
@@ -157,9 +162,10 @@ func (i *Item) Unchanged() bool {
 	return i.HasDesired && i.HasBase && i.Base.Version == i.Desired.Version && i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && i.OnDisk.AttrsOK
 }
 
-// Drifted reports whether the mirror's file was changed or removed locally, and no newer version is desired.
+// Drifted reports whether the mirror's file was changed, closed or removed locally, and no newer version is desired.
 func (i *Item) Drifted() bool {
-	return i.HasBase && i.Base.Version == i.Desired.Version && !(i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase)
+	isIntact := i.OnDisk.Kind == Regular && i.OnDisk.SameAsBase && !i.closedByHand()
+	return i.HasBase && i.Base.Version == i.Desired.Version && !isIntact
 }
 
 // Edited reports whether the path has something that the mirror did not put there.

@@ -253,17 +253,17 @@ func (t *Tree) permissions(path string, info fs.FileInfo) fs.FileMode {
 	return info.Mode().Perm()
 }
 
-// DirAccess returns what a directory allows its owner, its group and others; nothing if it cannot be looked at.
-func (t *Tree) DirAccess(dir string) fs.FileMode {
+// DirAccess returns what a directory allows its owner, its group and others; false if it cannot be looked at.
+func (t *Tree) DirAccess(dir string) (fs.FileMode, bool) {
 	d, err := t.Open(dir)
 	if err != nil {
-		return 0
+		return 0, false
 	}
 	info, err := d.Stat()
 	if err != nil {
-		return 0
+		return 0, false
 	}
-	return info.Mode().Perm() & t.permissions(layout.Join(dir, "."), info)
+	return info.Mode().Perm() & t.permissions(layout.Join(dir, "."), info), true
 }
 
 // ShowsOnlyMask reports whether a file with this mode seems readable for its group, although that is the mask of its access control list.
