@@ -22,9 +22,10 @@ import (
 // maxExplained is how many hosts are asked at the end of a wait. Each that waits for its wave names the same canary.
 const maxExplained = 64
 
-// askActivity explains the end of a wait for mirrors: a failure by the hosts that are not there, and a success by whether they reload.
+// askActivity explains the end of a wait for mirrors: a failure by the hosts that are not there, and a success by whether they reload,
+// and whether their files have the stored modes.
 func (q *Querier) askActivity(ctx context.Context, hosts []*hostProgress, stage progress.Stage, done bool) {
-	if stage == progress.StageStored || (done && stage == progress.StageMirrored) {
+	if stage == progress.StageStored {
 		return
 	}
 	about := func(h *hostProgress) []progress.PathVersion {
@@ -32,14 +33,11 @@ func (q *Querier) askActivity(ctx context.Context, hosts []*hostProgress, stage 
 		case !done:
 			return h.mirroredUpTo(stage - 1)
 		case h.counts(stage):
-			return h.mirroredUpTo(stage)
+			return h.mirroredUpTo(progress.StageTriggered)
 		}
 		return nil
 	}
 	asked := slices.DeleteFunc(slices.Clone(hosts), func(h *hostProgress) bool { return len(about(h)) == 0 })
-	if done && len(asked) > maxExplained { // the answers of a part would give a wrong count
-		return
-	}
 	slices.SortStableFunc(asked, func(a, b *hostProgress) int { return cmp.Compare(b.interest(), a.interest()) })
 	q.askAbout(ctx, asked[:min(len(asked), maxExplained)], timeForLastLook(ctx), about)
 }
@@ -133,6 +131,10 @@ func (h *hostProgress) explanation(c *access.Caller, p *acl.Policy) (waiting hol
 	}
 	activity = proto.CloneOf(h.activity)
 	activity.Scope = ""
+	activity.Limited = slices.DeleteFunc(activity.Limited, func(path string) bool {
+		asked := slices.ContainsFunc(h.placed, func(v progress.PathVersion) bool { return v.Path == path })
+		return !asked || !(c.Control || c.MayRead(p, path) || c.MayWrite(p, path))
+	})
 	deploys := slices.ContainsFunc(h.placed, func(v progress.PathVersion) bool { return c.MayWrite(p, v.Path) })
 	maySee := c.Control || c.MayRead(p, "/") || mayRead && deploys
 	if activity.GetOutput() != "" && !maySee {

@@ -73,8 +73,8 @@ func TestWaitAsksFewHostsOfALargeFleet(t *testing.T) {
 	done := fleetAt(progress.StageTriggered, holdup.Reason{})
 	q.askActivity(t.Context(), done, progress.StageTriggered, true)
 	q.askActivity(t.Context(), done[:3], progress.StageTriggered, true)
-	if n := asked.Swap(0); n != 3 {
-		t.Errorf("%d questions after a success, want only the 3 of the small fleet", n)
+	if n := asked.Swap(0); n != maxExplained+3 {
+		t.Errorf("%d questions after a success, want a part of the large fleet, and the 3 of the small one", n)
 	}
 
 	canary := fleetAt(progress.StageStored, holdup.Fault("the check refused it"))[:1]

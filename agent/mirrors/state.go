@@ -151,7 +151,7 @@ func mirrorStatus(title, mode string, s mirror.Status) *apiv1.Mirror {
 		Name: title, Prefix: s.Prefix, Dir: s.Dir, Mode: mode, State: string(s.State),
 		Files: int64(s.Files), Pending: int64(s.Pending), LastError: s.LastError, LastOutput: s.LastOutput, Replaced: s.Replaced,
 		Notes: s.Notes, Waits: s.Waits.String(), Unchecked: s.Unchecked, Cause: s.Cause, Rollouts: state.TakesRollouts(mode),
-		Reason: reasons.Message(s.Reason), WaitReason: reasons.Message(s.Waits), Probing: s.Probing,
+		Reason: reasons.Message(s.Reason), WaitReason: reasons.Message(s.Waits), Probing: s.Probing, FileMode: uint32(s.FileMode),
 	}
 }
 

@@ -30,7 +30,11 @@ type board struct {
 }
 
 func newBoard(o *Options) *board {
-	return &board{log: o.Log, status: Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}, confirmed: layout.Set{}, renewed: map[string]bool{}}
+	status := Status{Prefix: o.Prefix, Dir: o.Dir, State: StateStarting}
+	if o.Mode != ModePush && !o.renders() {
+		status.FileMode = uint16(o.FileMode)
+	}
+	return &board{log: o.Log, status: status, confirmed: layout.Set{}, renewed: map[string]bool{}}
 }
 
 // get returns a copy of the status.

@@ -119,6 +119,7 @@ const (
 // Status is the condition of a mirror.
 type Status struct {
 	Prefix, Dir string
+	FileMode    uint16 // Options.FileMode, if that limits the modes of values
 	State       State
 	Files       int       // that the mirror wrote and keeps
 	Pending     int       // paths that are not as wanted

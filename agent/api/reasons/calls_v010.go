@@ -84,6 +84,9 @@ func dropFields(r *apiv1.ReportMirrorRequest) (dropped bool) {
 	if r.GetMirror().GetProbing() {
 		r.Mirror.Probing, dropped = false, true
 	}
+	if r.GetMirror().GetFileMode() != 0 {
+		r.Mirror.FileMode, dropped = 0, true
+	}
 	r.Revision = min(r.GetRevision(), reportsV010)
 	return dropped
 }

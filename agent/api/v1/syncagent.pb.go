@@ -2922,6 +2922,8 @@ type MirrorActivity struct {
 	Scope string `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
 	// It holds the restart lock of one of these mirrors, and fails. No other host restarts before its repair.
 	FailingHolder bool `protobuf:"varint,120,opt,name=failing_holder,json=failingHolder,proto3" json:"failing_holder,omitempty"`
+	// The first of the paths from whose stored modes the file_mode of a mirror takes read access.
+	Limited       []string `protobuf:"bytes,157,rep,name=limited,proto3" json:"limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2996,6 +2998,13 @@ func (x *MirrorActivity) GetFailingHolder() bool {
 		return x.FailingHolder
 	}
 	return false
+}
+
+func (x *MirrorActivity) GetLimited() []string {
+	if x != nil {
+		return x.Limited
+	}
+	return nil
 }
 
 type RolloutRequest struct {
@@ -5366,7 +5375,9 @@ type Mirror struct {
 	WaitReason *Reason `protobuf:"bytes,131,opt,name=wait_reason,json=waitReason,proto3" json:"wait_reason,omitempty"`
 	LockReason *Reason `protobuf:"bytes,132,opt,name=lock_reason,json=lockReason,proto3" json:"lock_reason,omitempty"`
 	// Its probe runs at present.
-	Probing       bool `protobuf:"varint,133,opt,name=probing,proto3" json:"probing,omitempty"`
+	Probing bool `protobuf:"varint,133,opt,name=probing,proto3" json:"probing,omitempty"`
+	// The limit for the modes of its files. 0: it has none, or it writes no values as files.
+	FileMode      uint32 `protobuf:"varint,157,opt,name=file_mode,json=fileMode,proto3" json:"file_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5588,6 +5599,13 @@ func (x *Mirror) GetProbing() bool {
 		return x.Probing
 	}
 	return false
+}
+
+func (x *Mirror) GetFileMode() uint32 {
+	if x != nil {
+		return x.FileMode
+	}
+	return 0
 }
 
 // Verdict is what check, command, triggers and probe of a mirror have made of one change.
@@ -16838,14 +16856,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"definition\x18\x92\x01 \x01(\x06R\n" +
 	"definition\x12\x12\n" +
-	"\x04live\x18\x06 \x03(\tR\x04live\"\xd1\x02\n" +
+	"\x04live\x18\x06 \x03(\tR\x04live\"\xec\x02\n" +
 	"\x0eMirrorActivity\x128\n" +
 	"\x05doing\x18\x01 \x01(\x0e2\".syncagent.v1.MirrorActivity.DoingR\x05doing\x12\x18\n" +
 	"\areloads\x18\x02 \x01(\bR\areloads\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x12'\n" +
 	"\x0foutput_withheld\x18\x04 \x01(\bR\x0eoutputWithheld\x12\x14\n" +
 	"\x05scope\x18\x05 \x01(\tR\x05scope\x12%\n" +
-	"\x0efailing_holder\x18x \x01(\bR\rfailingHolder\"m\n" +
+	"\x0efailing_holder\x18x \x01(\bR\rfailingHolder\x12\x19\n" +
+	"\alimited\x18\x9d\x01 \x03(\tR\alimited\"m\n" +
 	"\x05Doing\x12\x15\n" +
 	"\x11DOING_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rDOING_WRITING\x10\x01\x12\x12\n" +
@@ -17066,7 +17085,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arelayed\x18\x14 \x01(\bR\arelayedB\x0e\n" +
 	"\f_last_sync_sB\t\n" +
 	"\a_rtt_msB\x10\n" +
-	"\x0e_clock_skew_ms\"\xb7\x06\n" +
+	"\x0e_clock_skew_ms\"\xd5\x06\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x12\n" +
@@ -17100,7 +17119,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"waitReason\x126\n" +
 	"\vlock_reason\x18\x84\x01 \x01(\v2\x14.syncagent.v1.ReasonR\n" +
 	"lockReason\x12\x19\n" +
-	"\aprobing\x18\x85\x01 \x01(\bR\aprobing\"\xd4\x02\n" +
+	"\aprobing\x18\x85\x01 \x01(\bR\aprobing\x12\x1c\n" +
+	"\tfile_mode\x18\x9d\x01 \x01(\rR\bfileMode\"\xd4\x02\n" +
 	"\aVerdict\x124\n" +
 	"\x06result\x18\x01 \x01(\x0e2\x1c.syncagent.v1.Verdict.ResultR\x06result\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x18\n" +

@@ -61,5 +61,7 @@ func (s *Set) explain(paths []string, mayRead func(path string) bool) *apiv1.Act
 			targets = append(targets, target.Path)
 		}
 	}
-	return s.waves.Explain(paths, targets, mayRead)
+	answer := s.waves.Explain(paths, targets, mayRead)
+	answer.Activity.Limited = s.limited(paths, mayRead)
+	return answer
 }

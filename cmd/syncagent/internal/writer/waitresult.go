@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
 )
 
 // result is what a successful wait has seen of each host, by its peer ID.
@@ -15,6 +16,9 @@ type result struct {
 	changed bool // the command has written something
 	// overwritten says that a host showed a later write at one of the paths. That satisfies a wait, so the host may never have had the change.
 	overwritten bool
+
+	// The paths from whose stored modes a file_mode takes read access, and the names of the hosts where it does.
+	limited, limitedOn []string
 }
 
 type hostResult struct {
@@ -45,6 +49,9 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 			its.behind = true
 		}
 		res.hosts[h.GetPeerId()] = its
+		for _, path := range h.GetActivity().GetLimited() {
+			res.limited, res.limitedOn = withName(res.limited, path), withName(res.limitedOn, h.GetName())
+		}
 	}
 }
 
@@ -79,7 +86,7 @@ func (res *result) text(stage apiv1.Stage) string {
 		return "a later write has replaced the change or a part of it: " + hostsHave(reached) + " one or the other"
 	case stage == apiv1.Stage_STAGE_STORED:
 		return hostsHave(reached) + " stored the change"
-	case reloaded == 0, unknown:
+	case stage == apiv1.Stage_STAGE_MIRRORED, reloaded == 0, unknown:
 		return hostsHave(reached) + " applied the change"
 	case reloaded == reached:
 		return hostsHave(reached) + " reloaded"
@@ -92,6 +99,14 @@ func hostsHave(n int) string {
 		return "1 host has"
 	}
 	return fmt.Sprintf("%d hosts have", n)
+}
+
+// noteLimited names the paths whose files have not got the read access of their stored modes.
+func (w *Writer) noteLimited() {
+	if res := &w.result; len(res.limited) > 0 {
+		w.env.Note("on %s, the mirror's file_mode lets fewer users read these files than their stored modes allow: %s",
+			cli.Some(res.limitedOn), cli.Some(res.limited))
+	}
 }
 
 // NoteResult says how many hosts AwaitHosts has seen at the stage. Only a terminal gets that for a plain --wait: cron would mail it.
