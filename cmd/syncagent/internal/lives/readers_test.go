@@ -249,8 +249,9 @@ func newVault(t *testing.T, restarts bool) *vault {
 	rules := fmt.Sprintf("group @vault %s\n@vault /vault read\n%s /vault rw\n@web peer\n", v.subject.name, v.admin.name)
 	v.sign(v.admin, "acl", "apply", v.edited(v.admin, "@web peer\n", rules))
 	v.admin.run("put", "/app/template", vaultTemplate)
-	v.put("password --mode 0600")
-	v.put("token --mode 0600")
+	const arrived = " --for stored --wait " // an empty list would make public files, which no template closes
+	v.put("password --mode 0600" + arrived + v.subject.name)
+	v.put("token --mode 0600" + arrived + v.subject.name)
 	must(t, os.WriteFile(filepath.Join(v.dir, "template"), []byte(vaultTemplate), 0o644))
 	text, err := os.ReadFile(v.subject.config())
 	must(t, err)
