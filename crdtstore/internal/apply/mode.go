@@ -18,7 +18,15 @@ const NoMode = 0xffff
 var ErrAskMode = errors.New("the mode of the version before is not known here")
 
 // KeepsMode reports whether the result of the operation depends on the mode that its path has.
-func (op *Op) KeepsMode() bool { return !op.Delete && (op.Mode == 0 || op.Narrow || op.offersMode()) }
+func (op *Op) KeepsMode() bool {
+	return !op.Delete && (op.Mode == 0 || op.Narrow || op.offersMode() || op.publishesKey())
+}
+
+// publishesKey reports whether a mirror sends a private key with a public mode. At a private path, that mode comes from a chmod. At any
+// other, nobody has named it for the key.
+func (op *Op) publishesKey() bool {
+	return op.Mirrored && !op.Past && op.Mode&0o004 != 0 && op.HasKey()
+}
 
 // HasKey reports whether the value has a private key.
 func (op *Op) HasKey() bool {
@@ -84,7 +92,11 @@ func (t *Turn) setMode(op *Op, made *madeEntry, p *pathState, r *view.Rules) err
 	default:
 		in.Keyless = op.Before.Keyless || !op.Before.Public() // if it has become public since, nobody has searched it
 	}
-	d := filemode.Decide(made.mode, in.Before)
+	w := made.mode
+	if in.Known() && !filemode.Private(in.Mode) && op.publishesKey() {
+		w.Origin = filemode.Found
+	}
+	d := filemode.Decide(w, in.Before)
 	if err := d.Refusal.Err(); err != nil {
 		return fmt.Errorf("%s: %w", op.Path, err)
 	}
