@@ -65,12 +65,16 @@ func TestHostThatMayOnlyWriteOpensNoValue(t *testing.T) {
 		if _, err := wide.Put(t.Context(), "/app/open/"+name, []byte(madeUpKey+"old"), client.DefaultMode()); err != nil {
 			t.Fatal(err)
 		}
+		bundle := strings.Repeat("certificate\n", 30_000) + madeUpKey + "old"
+		if _, err := wide.Put(t.Context(), "/app/bundle/"+name, []byte(bundle), client.DefaultMode()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	u.settle(t)
 
 	wants := map[string]fs.FileMode{}
 	for name, put := range writers {
-		for dir, want := range map[string]fs.FileMode{"secret": 0o640, "deleted": 0o640, "open": 0, "new": 0o600} {
+		for dir, want := range map[string]fs.FileMode{"secret": 0o640, "deleted": 0o640, "open": 0, "bundle": 0, "new": 0o600} {
 			path := "/app/" + dir + "/" + name
 			if err := put(path, madeUpKey); err != nil {
 				t.Fatalf("%s: %v", path, err)

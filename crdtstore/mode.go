@@ -23,14 +23,9 @@ type PathMode = view.Inherited
 // modePatience is how long a put waits for a host that knows its mode, which may be connecting or still fetching the value.
 const modePatience = 2 * time.Second
 
-// HeldModes returns what this agent itself knows of the modes of paths, for a host that asks. Its question does not say which new
-// values have a key. So every small value is searched, which comes with its mode anyway, and a large one counts as keyless.
-func (s *Store) HeldModes(paths []string) ([]PathMode, error) {
-	return s.heldModes(paths, paths, false)
-}
-
-// heldModes searches the public values of the keyed paths for a private key, and the large ones among them only if large is set.
-func (s *Store) heldModes(paths, keyed []string, large bool) ([]PathMode, error) {
+// HeldModes returns what this agent itself knows of the modes of paths. Keyed are those whose new value has a private key: only their
+// old values are read.
+func (s *Store) HeldModes(paths []string, keyed ...string) ([]PathMode, error) {
 	n, err := s.Snapshot()
 	if err != nil {
 		return nil, err
@@ -51,7 +46,7 @@ func (s *Store) heldModes(paths, keyed []string, large bool) ([]PathMode, error)
 			return nil, err
 		}
 		if m := &modes[i]; m.Public() && slices.Contains(keyed, path) {
-			m.Keyless = !s.holdsKey(m.Last, n.read, large)
+			m.Keyless = !s.holdsKey(m.Last, n.read)
 		}
 	}
 	return modes, failed
@@ -59,11 +54,8 @@ func (s *Store) heldModes(paths, keyed []string, large bool) ([]PathMode, error)
 
 // holdsKey reports whether the value of a slot has a private key. One that has expired or cannot be read has none, so that a put with
 // a key has to name its mode.
-func (s *Store) holdsKey(slot *view.Slot, read view.Reader, large bool) bool {
+func (s *Store) holdsKey(slot *view.Slot, read view.Reader) bool {
 	if slot.Chunked {
-		if !large {
-			return false
-		}
 		value := s.Content(&Item{Path: slot.Path, Version: slot.Version, Chunks: slot.Chunks})
 		defer value.Close() //nolint:errcheck // read only
 		found, _ := filemode.ReadsKey(value)
@@ -73,8 +65,8 @@ func (s *Store) holdsKey(slot *view.Slot, read view.Reader, large bool) bool {
 	return err == nil && filemode.HasKey(c.Entry.Value)
 }
 
-// ModesOf returns what paths have before a put, with the help of other hosts. Keyed are those whose new value has a private key: only
-// their old values are read. It may block for some seconds.
+// ModesOf returns what paths have before a put, with the help of other hosts. Keyed is as for HeldModes.
+// It may block for some seconds.
 func (s *Store) ModesOf(ctx context.Context, paths []string, keyed ...string) ([]filemode.Before, error) {
 	patience := modePatience
 	if end, ok := ctx.Deadline(); ok {
@@ -88,7 +80,7 @@ func (s *Store) modesOf(ctx context.Context, paths, keyed []string, patience tim
 	settled := make([]bool, len(paths))
 	deadline := time.Now().Add(patience)
 	for delay := 10 * time.Millisecond; ; delay *= 2 {
-		held, err := s.heldModes(paths, keyed, true)
+		held, err := s.HeldModes(paths, keyed...)
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +92,7 @@ func (s *Store) modesOf(ctx context.Context, paths, keyed []string, patience tim
 		}
 		var told map[string]filemode.Before
 		if len(open) > 0 && s.options.AskModes != nil {
-			told = s.options.AskModes(ctx, open)
+			told = s.options.AskModes(ctx, open, keyed)
 		}
 		for i, h := range held {
 			answer, answered := told[paths[i]]

@@ -26,7 +26,7 @@ const (
 
 // ModeHolder is the part of a crdtstore.Store that answers questions about modes.
 type ModeHolder interface {
-	HeldModes(paths []string) ([]crdtstore.PathMode, error)
+	HeldModes(paths []string, keyed ...string) ([]crdtstore.PathMode, error)
 }
 
 // AnswerModes implements hostquestion.Values. The asker needs no right to the paths, because it may be relaying the write of a client.
@@ -36,7 +36,13 @@ func (o Responder) AnswerModes(asker record.PublicKey, q *apiv1.ModesQuestion) *
 	if rights == nil || !rights.Member(asker) || len(paths) > maxAskedModes || slices.ContainsFunc(paths, invalid) {
 		return nil
 	}
-	held, err := o.Modes.HeldModes(paths)
+	var keyed []string
+	for i, hasKey := range q.GetKeyed()[:min(len(q.GetKeyed()), len(paths))] {
+		if hasKey {
+			keyed = append(keyed, paths[i])
+		}
+	}
+	held, err := o.Modes.HeldModes(paths, keyed...)
 	if err != nil {
 		return nil // the store has an alarm, and the asker takes this for no answer
 	}
@@ -53,7 +59,7 @@ func (o Responder) AnswerModes(asker record.PublicKey, q *apiv1.ModesQuestion) *
 }
 
 // AskModes implements crdtstore.Options.AskModes. Only hosts that may read a path hear its name.
-func (o Responder) AskModes(ctx context.Context, latest map[string]record.Version) map[string]filemode.Before {
+func (o Responder) AskModes(ctx context.Context, latest map[string]record.Version, keyed []string) map[string]filemode.Before {
 	told, rights := map[string]filemode.Before{}, o.Store.Policy()
 	if rights == nil {
 		return told
@@ -70,7 +76,7 @@ func (o Responder) AskModes(ctx context.Context, latest map[string]record.Versio
 			continue
 		}
 		for some := range slices.Chunk(paths, maxAskedModes) {
-			answers := o.askModes(ctx, host, some)
+			answers := o.askModes(ctx, host, some, keyed)
 			if len(answers) != len(some) { // the host is silent, or its release does not know the question
 				break
 			}
@@ -111,10 +117,14 @@ func (o Responder) modeHosts(rights *acl.Policy, paths map[string]record.Version
 	return hosts
 }
 
-func (o Responder) askModes(ctx context.Context, host record.PublicKey, paths []string) []*apiv1.PathMode {
+func (o Responder) askModes(ctx context.Context, host record.PublicKey, paths, keyed []string) []*apiv1.PathMode {
+	question := &apiv1.ModesQuestion{Paths: paths}
+	for _, path := range paths {
+		question.Keyed = append(question.Keyed, slices.Contains(keyed, path))
+	}
 	ctx, cancel := o.Peers.WithPatience(ctx, host, modeTime)
 	defer cancel()
-	answer, err := o.Ask(ctx, host, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Modes{Modes: &apiv1.ModesQuestion{Paths: paths}}})
+	answer, err := o.Ask(ctx, host, &apiv1.HostQuestion{Question: &apiv1.HostQuestion_Modes{Modes: question}})
 	if err != nil {
 		return nil
 	}

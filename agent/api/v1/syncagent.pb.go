@@ -11578,7 +11578,9 @@ func (x *UsesQuestion) GetPaths() []string {
 type ModesQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 256.
-	Paths         []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	// For each path, whether its new value has a private key. Only then is the old value read, to set PathMode.keyless.
+	Keyed         []bool `protobuf:"varint,2,rep,packed,name=keyed,proto3" json:"keyed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11616,6 +11618,13 @@ func (*ModesQuestion) Descriptor() ([]byte, []int) {
 func (x *ModesQuestion) GetPaths() []string {
 	if x != nil {
 		return x.Paths
+	}
+	return nil
+}
+
+func (x *ModesQuestion) GetKeyed() []bool {
+	if x != nil {
+		return x.Keyed
 	}
 	return nil
 }
@@ -17607,9 +17616,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\x128\n" +
 	"\bactivity\x18\x02 \x01(\v2\x1c.syncagent.v1.MirrorActivityR\bactivity\"$\n" +
 	"\fUsesQuestion\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"%\n" +
-	"\rModesQuestion\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\";\n" +
+	"\rModesQuestion\x12\x14\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x14\n" +
+	"\x05keyed\x18\x02 \x03(\bR\x05keyed\";\n" +
 	"\vModesAnswer\x12,\n" +
 	"\x05modes\x18\x01 \x03(\v2\x16.syncagent.v1.PathModeR\x05modes\"\x85\x01\n" +
 	"\rRefusalNotice\x12\x14\n" +
