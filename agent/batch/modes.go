@@ -54,7 +54,7 @@ type Modes struct {
 func (m *Modes) decide(w filemode.Write, before filemode.Before) filemode.Decision {
 	w.MakePrivate = m.MakePrivate
 	if m.Keep {
-		w = w.Keep()
+		w = w.Keep(before)
 	}
 	return filemode.Decide(w, before)
 }
@@ -150,7 +150,7 @@ func (m *Modes) Refusal(chmod string) error {
 		return api.Errorf("held", "%s would become private, so applications might no longer be able to read their files: %s",
 			api.Counted(m.closed.Count, "public value"), m.closed).WithHint("%s", hint)
 	case m.tracked.Count > 0:
-		return api.Errorf("held", "git tracks the files of %s, and they are private on this disk, perhaps only because of a umask: %s",
+		return api.Errorf("held", "git tracks the files of %s (or its index cannot be read), and a umask may have made them private on this disk: %s",
 			api.Counted(m.tracked.Count, "new value"), m.tracked).WithHint("%s", hint)
 	case m.sheltered.Count > 0:
 		return api.Errorf("held", "the top directory is private, but its files are not, so every user of other hosts could read %s: %s",
@@ -172,7 +172,7 @@ func (m *Modes) Note(c *ModeChange) {
 	case !isNew || !unasked || !isClosed(c.Source):
 	case !filemode.Private(c.Mode):
 		m.newPublic.Add(c.Path)
-	case c.Source.Origin == filemode.Found && !m.MakePrivate:
+	case c.Source.Origin == filemode.Found && !c.Source.Secret && !m.MakePrivate:
 		m.newPrivate.Add(fmt.Sprintf("%s (%04o)", c.Path, c.Mode))
 	}
 }

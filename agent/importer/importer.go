@@ -71,7 +71,8 @@ type Importer struct {
 
 	unfetched batch.Named // of skipped, the missing git submodules and the Git LFS pointers
 
-	largeKeys map[string]bool // the large values that lookAhead has searched, and whether they have a private key
+	largeKeys  map[string]bool // the large values that lookAhead has searched, and whether they have a private key
+	lacksIndex bool            // git should have decided the mode of a file, but its index cannot be read
 
 	intent       intent          // only with --wait
 	unwritten    unwritten       // only with --diff

@@ -34,7 +34,7 @@ func (i *Importer) sourceOf(v *convert.Value) filemode.Write {
 	case v.Mode != nil:
 		w = filemode.Write{Origin: filemode.Stored, Mode: uint16(*v.Mode), Closed: w.Closed}
 	case v.Secret:
-		w.Closed = filemode.OwnerOnly
+		w.Closed, w.Secret = filemode.OwnerOnly, true
 	case v.FromPrivate != 0:
 		w.Closed = filemode.OwnerOnly &^ filemode.Closed(v.FromPrivate)
 	case v.FromGit && !w.Executable:
@@ -55,7 +55,11 @@ func (i *Importer) withGit(w filemode.Write, status gitindex.Status, whole bool)
 	if status != gitindex.Untracked && w.Private() {
 		w.Origin = filemode.Unclear
 	}
-	if !status.Tracked() || !whole || (!i.FollowsGit && !i.Keep) {
+	if status == gitindex.Untracked || !whole || (!i.FollowsGit && !i.Keep) {
+		return w
+	}
+	if status == gitindex.Unknown {
+		i.lacksIndex = true
 		return w
 	}
 	w.Executable = status == gitindex.Executable
@@ -195,6 +199,10 @@ func (i *Importer) noteMode(v *convert.Value, c *batch.ModeChange) {
 
 // printModes prints all warnings and notes about modes.
 func (i *Importer) printModes() {
+	if i.lacksIndex {
+		i.User.Warn("the git index of %s cannot be read, so the modes come from the disk, and no value loses an x bit or a write bit", i.source)
+		i.User.Hint("syncagent reads no index that is split, sparse or of SHA-256; name the mode of each value that git should have changed")
+	}
 	i.warnings.print(i.User)
 	i.modes.PrintNotes(i.User)
 }

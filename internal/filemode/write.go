@@ -60,6 +60,7 @@ type Write struct {
 	Executable bool   // whoever may read the value may run it
 	Drops      uint16 // the bits that the path loses, since git says that the file lacks them
 	Key        bool   // the value has a private key, see HasKey
+	Secret     bool   // Closed comes from a format that marks the value as a secret, and not from a mode
 	Recognised bool   // Mode is that of a value with this mark, see Decision
 
 	Narrow      bool // Mode does not count if it would let more users read or write; for restores
@@ -78,7 +79,11 @@ func OfFile(file fs.FileMode) Write {
 func (w Write) Private() bool { return Private(w.Mode) || w.Closed.Private() }
 
 // Keep returns the write for a source whose modes mean nothing, apart from the x bit. That is `--mode keep`.
-func (w Write) Keep() Write {
+// A marked secret stays one, unless its path is public.
+func (w Write) Keep(before Before) Write {
+	if w.Secret && !before.Public() {
+		return w
+	}
 	return Write{Executable: w.runs(), Drops: w.Drops, Key: w.Key, MakePrivate: w.MakePrivate}
 }
 

@@ -72,12 +72,14 @@ func TestDecide(t *testing.T) {
 		{"public file closes nothing", Write{MakePrivate: true}, public, keeps(0)},
 
 		// The modes of the source mean nothing.
-		{"keep, new path", Write{Origin: Unclear, Mode: 0o600, Closed: OwnerOnly}.Keep(), fresh, keeps(0)},
-		{"keep, new script", OfFile(0o700).Keep(), fresh, sets(0o755)},
-		{"keep, public path", OfFile(0o600).Keep(), public, keeps(0)},
-		{"keep, private path", OfFile(0o600).Keep(), stored(0o640), keeps(0o640)},
-		{"keep, new key", Write{Mode: 0o640, Key: true}.Keep(), fresh, sets(0o600)},
-		{"keep, key is added", Write{Mode: 0o600, Key: true}.Keep(), keyless, refused(GainsKey)},
+		{"keep, new path", Write{Origin: Unclear, Mode: 0o600, Closed: OwnerOnly}.Keep(fresh), fresh, keeps(0)},
+		{"keep, new script", OfFile(0o700).Keep(fresh), fresh, sets(0o755)},
+		{"keep, public path", OfFile(0o600).Keep(public), public, keeps(0)},
+		{"keep, private path", OfFile(0o600).Keep(stored(0o640)), stored(0o640), keeps(0o640)},
+		{"keep, new Secret", Write{Closed: OwnerOnly, Secret: true}.Keep(fresh), fresh, sets(0o600)},
+		{"keep, Secret at a public path", Write{Closed: OwnerOnly, Secret: true}.Keep(public), public, keeps(0)},
+		{"keep, new key", Write{Mode: 0o640, Key: true}.Keep(fresh), fresh, sets(0o600)},
+		{"keep, key is added", Write{Mode: 0o600, Key: true}.Keep(keyless), keyless, refused(GainsKey)},
 
 		// Only an accident may have made the source private.
 		{"tracked file", Write{Origin: Unclear, Mode: 0o640}, fresh, refused(SideUnclear)},

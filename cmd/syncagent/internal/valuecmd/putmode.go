@@ -41,7 +41,7 @@ func (s putSource) write(keep bool) (w filemode.Write) {
 // decideMode gives a put that names no mode the one that follows from its source, or returns the refusal.
 func decideMode(ctx context.Context, env *cli.Env, w *writer.Writer, r *apiv1.PutRequest, source putSource, flags batch.ModeFlags) (err error) {
 	c := &batch.ModeChange{Path: r.GetPath(), Source: source.write(flags.Keep)}
-	if source.large == nil || flags.MakePrivate { // otherwise the agent's search is enough
+	if source.large == nil || flags.MakePrivate || flags.Keep || c.Source.Mode != 0 { // otherwise the agent's search is enough
 		c.Source.Key, err = batch.HasKey(r.GetValue(), source.large)
 	}
 	if err != nil {
