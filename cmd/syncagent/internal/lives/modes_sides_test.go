@@ -118,7 +118,7 @@ func (s *sideTrial) next() sideStep {
 		return sideStep{[]string{"import", dir + "/" + input, s.prefix}, s.read(dir + "/" + files), true}
 	}
 	name := s.anyName()
-	switch s.rand.IntN(10) {
+	switch s.rand.IntN(12) {
 	case 0:
 		return imports(s.fill(), "src", "src")
 	case 1:
@@ -143,6 +143,11 @@ func (s *sideTrial) next() sideStep {
 		s.ann.run("put", "/source", source.content, "--mode", fmt.Sprintf("%04o", mode))
 		verb := []string{"cp", "mv"}[s.rand.IntN(2)]
 		return sideStep{[]string{verb, "-f", "/source", s.prefix + "/" + name}, map[string]mirrored{name: source}, true}
+	case 9:
+		dir := s.sh(s.fill())
+		return sideStep{[]string{"rollout", "start", s.prefix, "-y", "--from", dir + "/src"}, s.read(dir + "/src"), true}
+	case 10:
+		return sideStep{args: []string{"edit", s.prefix + "/" + name}, sources: map[string]mirrored{name: {"edited", groupReads | othersReads}}}
 	}
 	back := max(0, len(s.times)-1-s.rand.IntN(6)) // the store keeps only the last versions
 	return sideStep{[]string{"restore", s.prefix, "-y", "--at", cli.FormatAt(s.times[back])}, s.pasts[back], true}
@@ -210,7 +215,7 @@ func (s *sideTrial) judge(step sideStep, flag string, r result, now map[string]m
 }
 
 func TestOnlyAFlagChangesWhoReadsAFile(t *testing.T) {
-	t.Parallel()
+	t.Setenv("VISUAL", "printf edited >")
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("needs git")
 	}
@@ -218,8 +223,8 @@ func TestOnlyAFlagChangesWhoReadsAFile(t *testing.T) {
 	for n, umask := range []string{"002", "022", "027", "077"} {
 		t.Run(umask, func(t *testing.T) {
 			t.Parallel()
-			withDeployers(t, "", func(d *deployers) {
-				s := &sideTrial{deployers: d, rand: rand.New(rand.NewPCG(seed, uint64(n))), umask: umask, prefix: "/site", files: map[string]mirrored{}}
+			withDeployers(t, "drift: restore", func(d *deployers) { // a rollout needs running mirrors
+				s := &sideTrial{deployers: d, rand: rand.New(rand.NewPCG(seed, uint64(n))), umask: umask, prefix: "/app", files: map[string]mirrored{}}
 				s.ann.run("put", s.prefix+"/stays", "so that the mirror is never empty")
 				s.mirror()
 				for range 40 {
@@ -238,6 +243,9 @@ func (s *sideTrial) step() {
 		maps.Copy(s.files, s.mirror())
 	}
 	step, flag := s.next(), []string{"", "", "", "keep", "private"}[s.rand.IntN(5)]
+	if step.args[0] == "edit" { // it has no source, and so no flag for one
+		flag = ""
+	}
 	r := s.ann.try(s.withFlag(step, flag)...)
 	now := s.mirror()
 	s.judge(step, flag, r, now)
