@@ -14,7 +14,7 @@ import (
 // agents would refuse that.
 const ModesHeader = "Syncagent-Modes"
 
-// KeysHeader, beside ModesHeader, lists the paths of Clock whose new values have a private key, by their positions from 0 and with
+// KeysHeader goes with ModesHeader. It lists the paths of Clock whose new values have a private key, by their positions from 0 and with
 // commas. Only for these does the agent read the old value, to set PathMode.keyless.
 const KeysHeader = "Syncagent-Keys"
 

@@ -131,7 +131,7 @@ func (i *Importer) lookAhead(ctx context.Context, read reader) reader {
 			}
 			path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
 			if v.LeftOut != nil || checkWritable(path) != nil {
-				return nil
+				return nil //nolint:nilerr // the reading that writes reports such a path
 			}
 			if selected, _ := i.selects(ctx, v); !selected {
 				return nil
