@@ -36,7 +36,7 @@ func (s *Source) checkMode(r *Result) error {
 		return nil
 	}
 	mode := s.modeOfFile()
-	if filemode.KeepsOthersOut(mode) {
+	if filemode.KeepsOthersOut(mode) || (cause.Value != "" && s.isBlank()) {
 		return nil
 	}
 	kind := ErrMode

@@ -88,6 +88,45 @@ func TestPublicFileStaysAsItIs(t *testing.T) {
 	}
 }
 
+func TestFileOfEmptyListsCountsAsNew(t *testing.T) {
+	const list = `#{{ range ls "d" }}{{ .Value }}{{ end }}`
+	for name, c := range map[string]struct {
+		template string
+		existed  bool
+		public   []string // the texts of /d/page before the secret; an empty one deletes it
+		want     string
+		mode     fs.FileMode
+	}{
+		"created by the template": {template: list, want: "#secret", mode: 0o600},
+		"taken over":              {template: list, existed: true, want: "#", mode: 0o644},
+		"has a value":             {template: list, public: []string{"1"}, want: "#1", mode: 0o644},
+		"has had a value":         {template: list, public: []string{"1", ""}, want: "#", mode: 0o644},
+		"has a default":           {template: `{{ keyOrDefault "d/key" "none" }}`, want: "none", mode: 0o644},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store, state := newFakeStore(), t.TempDir()
+			o := Options{Path: filepath.Join(t.TempDir(), "out"), From: publicFile(t, c.template), Memory: filepath.Join(state, "used")}
+			if c.existed {
+				o.Path = publicFile(t, "old")
+			}
+			err := renderOnce(t, store, o, state)
+			for _, text := range c.public {
+				store.write("/d/page", text)
+				err = errors.Join(err, renderOnce(t, store, o, state))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			store.lease("/d/key", "secret", 0o600)
+			_, _ = NewSource(store, o).Render(t.Context()) // a text that never reaches the file, as when a check refuses it
+			if err := renderOnce(t, store, o, state); (err == nil) != (c.mode == 0o600) {
+				t.Errorf("with the secret: %v", err)
+			}
+			expectFile(t, o.Path, c.want, c.mode)
+		})
+	}
+}
+
 func TestChmodThatExposesAPrivateTextIsUndone(t *testing.T) {
 	o := Options{Path: filepath.Join(t.TempDir(), "out"), From: publicFile(t, `{{ key "d/key" }}`), Once: true}
 	store, state := secretStore(), t.TempDir()

@@ -244,6 +244,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		if err := s.rememberListed(ctx, next.listed); err != nil {
 			return nil, err
 		}
+		s.noteBlank(&next.Result)
 	}
 	s.superseded.update(next.good, s.latest(), next)
 	next.edition = s.editionOf(next)
