@@ -60,6 +60,8 @@ type dirWriter struct {
 	root *os.Root
 	ours bool   // root is under the control of this user, so the files can have the modes that a mirror gives them
 	last string // the directory of the last file
+
+	setgid fs.FileMode // that bit of root, which its subdirectories inherit
 }
 
 // ToDir writes files into an empty directory, and leaves its permission bits alone. No name can lead out of root. If root belongs to
@@ -67,10 +69,14 @@ type dirWriter struct {
 func ToDir(root *os.Root) Writer {
 	info, err := root.Stat(".")
 	ours := err == nil && info.Mode()&0o002 == 0 && mayChmod(info)
-	if ours && info.Mode().Perm() == exportMode.Perm() {
-		ours = root.Chmod(".", exportMode|info.Mode()&fs.ModeSetgid) == nil
+	if ours && takesExportMark(info.Mode()) {
+		ours = root.Chmod(".", info.Mode()|fs.ModeSticky) == nil
 	}
-	return &dirWriter{copier: newCopier(), root: root, ours: ours}
+	w := &dirWriter{copier: newCopier(), root: root, ours: ours}
+	if ours {
+		w.setgid = info.Mode() & fs.ModeSetgid
+	}
+	return w
 }
 
 func mayChmod(file fs.FileInfo) bool {
@@ -86,7 +92,7 @@ func (d *dirWriter) makeDir(name string) error {
 	d.last = name
 	err := d.root.MkdirAll(name, 0o755)
 	for ; err == nil && d.ours && name != "."; name = path.Dir(name) {
-		err = d.root.Chmod(name, 0o755)
+		err = d.root.Chmod(name, 0o755|d.setgid)
 	}
 	return err
 }

@@ -8,9 +8,9 @@ import (
 	"syncagent/internal/filemode"
 )
 
-// exportMode is the mode of a private directory that an export has filled. The sticky bit means nothing in a private directory, so it can tell
-// an import that the files have the modes of their values.
-const exportMode = fs.ModeSticky | 0o700
+// takesExportMark reports whether a directory is private, and only its owner may write it. The sticky bit means nothing there, so an export
+// sets it to tell an import that the files have the modes of their values.
+func takesExportMark(dir fs.FileMode) bool { return dir.Perm()&^0o050 == 0o700 }
 
 // Shelter is how the directories of an input keep other users from a file. Only the top directory and those below it count.
 type Shelter struct {
@@ -34,7 +34,7 @@ func shelterOf(name string, modeOf func(dir string) fs.FileMode) (s Shelter) {
 	}
 	top := modeOf(".")
 	s.Top = filemode.Closed(0).Enter(top).Private()
-	s.Export = top&(fs.ModeSticky|fs.ModePerm) == exportMode
+	s.Export = top&fs.ModeSticky != 0 && takesExportMark(top)
 	return s
 }
 
