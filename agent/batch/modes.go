@@ -120,7 +120,11 @@ func askBefores(ctx context.Context, signer *client.Client, changes []*ModeChang
 }
 
 func (m *Modes) addRefusal(c *ModeChange) {
-	switch c.Refusal {
+	refusal := c.Refusal
+	if refusal == filemode.WouldClose && c.Source.Key && c.Before.Keyless { // neither --mode keep nor a chmod would help
+		refusal = filemode.GainsKey
+	}
+	switch refusal {
 	case filemode.Accepted:
 	case filemode.ModeUnknown:
 		m.unknown = cmp.Or(m.unknown, c.Path)

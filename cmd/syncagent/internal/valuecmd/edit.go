@@ -14,6 +14,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/filemode"
 	"syncagent/internal/text/shell"
 )
 
@@ -53,6 +54,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if err := w.CheckRights(ctx, path); api.CodeOf(err) == api.CodeDenied { // other errors may pass while the user types
 		return err
 	}
+	flag := "" // that a put needs to write the text
 	d, err := editor.Open(env, editor.Text{
 		Title:      path,
 		FileName:   filepath.Base(path),
@@ -61,7 +63,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		ForScripts: "syncagent put PATH @FILE --if-version V",
 		IfEmptied:  "to store an empty value: syncagent put " + shell.Quote(path) + " ''",
 		Writes: func(quotedFile string) string { // by a pipe, or a new value would get the private mode of the file
-			return "cat " + quotedFile + " | syncagent put " + shell.Quote(path) + " -"
+			return "cat " + quotedFile + " | syncagent put " + shell.Quote(path) + " -" + flag
 		},
 	})
 	if err != nil {
@@ -71,7 +73,13 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	defer stop()
 	outcome := edited{path: path, opened: opened.GetVersion(), original: d.Original, result: opened.GetVersion()}
 	w.OnWrite = func(r *apiv1.WriteResponse) { outcome.result = r.GetVersion() }
-	changed, err := d.Save(ctx, func() error { return saveDraft(ctx, env, w, path, opened, d) })
+	changed, err := d.Save(ctx, func() error {
+		err := saveDraft(ctx, env, w, path, opened, d)
+		if api.CodeOf(err) == api.CodeModeUnknown {
+			flag = modeFlagFor(d.File)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -86,6 +94,19 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	}
 	w.NoteResult()
 	return nil
+}
+
+// modeFlagFor returns the flag for the put of a file that was refused without one. Unlike a named mode, --make-private leaves the path
+// public if the user removes the key first.
+func modeFlagFor(name string) string {
+	file, err := cli.OpenFile("edited file", name)
+	if err == nil {
+		defer file.Close()                                //nolint:errcheck // read only
+		if hasKey, _ := filemode.ReadsKey(file); hasKey { // the other flag works too
+			return " --make-private"
+		}
+	}
+	return " --mode MODE"
 }
 
 // checkNoPrefix refuses a new value at a path that has others below it: no mirror could write a file there.
