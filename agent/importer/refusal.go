@@ -14,7 +14,7 @@ import (
 
 // refusals collects the values that an import may not take, so that a million of them cost one message.
 type refusals struct {
-	causes []string // the private files and directories of the values whose mode is refused, up to batch.MaxNamed
+	causes []string // the private files and directories of the values whose mode is refused, up to one more than batch.MaxNamed
 
 	mirrored      batch.Named // files that a template or mirror has left
 	mirroredPaths []string    // where they would go, up to batch.MaxNamed
@@ -35,7 +35,7 @@ func (r *refusals) addCauses(v *convert.Value, c *batch.ModeChange) {
 }
 
 func (r *refusals) addCause(name string) {
-	if name != "" && len(r.causes) < batch.MaxNamed && !slices.Contains(r.causes, name) {
+	if name != "" && len(r.causes) <= batch.MaxNamed && !slices.Contains(r.causes, name) {
 		r.causes = append(r.causes, name)
 	}
 }
@@ -45,7 +45,7 @@ func (i *Importer) refusal() error {
 	if i.refused.mirrored.Count > 0 {
 		return i.mirroredError()
 	}
-	if i.dir == "" {
+	if i.dir == "" || len(i.refused.causes) > batch.MaxNamed { // a chmod of some would not help, and chmod -R would open secrets
 		return i.modes.Refusal("")
 	}
 	words := []string{"chmod go+rX"}
