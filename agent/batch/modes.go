@@ -74,8 +74,7 @@ func (m *Modes) needsAgent(c *ModeChange) bool {
 	case c.Before.State == filemode.Present:
 		return c.Source.Key && c.Before.Public()
 	}
-	d := m.decide(c.Source, c.Before)
-	return m.AsksAll || d.Sets || d.Refusal != filemode.Accepted || isClosed(c.Source)
+	return m.AsksAll || isClosed(c.Source) || m.decide(c.Source, c.Before).Sets
 }
 
 // isClosed reports whether anything keeps other users from a source, even if only its top directory does.
@@ -176,7 +175,7 @@ func (m *Modes) Note(c *ModeChange) {
 	case !isNew || !unasked || !isClosed(c.Source):
 	case !filemode.Private(c.Mode):
 		m.newPublic.Add(c.Path)
-	case c.Source.Origin == filemode.Found && !c.Source.Secret && !m.MakePrivate:
+	case c.Source.Origin == filemode.Found && !m.MakePrivate:
 		m.newPrivate.Add(fmt.Sprintf("%s (%04o)", c.Path, c.Mode))
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	"syncagent/internal/filemode"
 	"syncagent/internal/text/usertext"
 )
 
@@ -36,16 +37,16 @@ type Value struct {
 	Chosen  bool        // the user has given Mode, so nothing else counts
 	File    fs.FileMode // those of a file, which its umask may have chosen
 	FromGit bool        // File comes from git, which records only whether a file is executable
-	Secret  bool        // only the owner may read it, unless its path has a mode
+	Secret  bool        // the input marks it as a secret
 	Shelter Shelter
 	OnDisk  string // the name of the file that has the value, or the list of values; empty: a pipe, or a member of an archive
 
 	Exported bool // `syncagent export` is known to have written the file, so it is meant as it is
 
 	// These are for the values of a file that is converted, such as an env file.
-	Recorded    bool   // the input records the mode of the value, or that it has none, so the mode of the file says nothing
-	FromPrivate uint16 // set: the file is private, and this is the mode for a path that has none
-	Hidden      bool   // the file lies in a private directory, so a diff does not show the value
+	Recorded    bool            // the input records the mode of the value, or that it has none, so the mode of the file says nothing
+	FromPrivate filemode.Closed // who cannot read the file; 0: it is public
+	Hidden      bool            // the file lies in a private directory, so a diff does not show the value
 }
 
 // format is one that Read knows.

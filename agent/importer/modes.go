@@ -34,9 +34,9 @@ func (i *Importer) sourceOf(v *convert.Value) filemode.Write {
 	case v.Mode != nil:
 		w = filemode.Write{Origin: filemode.Stored, Mode: uint16(*v.Mode), Closed: w.Closed}
 	case v.Secret:
-		w.Closed, w.Secret = filemode.OwnerOnly, true
+		w.Origin, w.Closed = filemode.Secret, filemode.OwnerOnly
 	case v.FromPrivate != 0:
-		w.Closed = filemode.OwnerOnly &^ filemode.Closed(v.FromPrivate)
+		w.Closed = v.FromPrivate
 	case v.FromGit && !w.Executable:
 		w.Drops = runBits
 	}

@@ -41,27 +41,27 @@ func (b Before) exists() bool { return b.State == Present || b.Ended || b.Mode !
 // Public reports whether the path exists, and other users may read it.
 func (b Before) Public() bool { return b.exists() && !Private(b.Mode) }
 
-// Origin says who has chosen the mode of a write.
+// Origin says where the mode of a write comes from.
 type Origin uint8
 
 // The origins.
 const (
-	Found   Origin = iota // nobody is known to: it is the mode of a file, or there is none
-	Unclear               // like Found, and only an accident may keep other users from the file: a checkout's umask, or mktemp -d
-	Stored                // the author of the value that is copied, restored or imported from an export
-	Named                 // the user, for this write
+	Found   Origin = iota // it is the mode that a file happens to have, or there is none
+	Unclear               // like Found, but the file may be private by accident: through the umask of a checkout, or mktemp -d
+	Secret                // the format of the input marks the value as a secret
+	Stored                // it is the mode of a value that is copied, restored or imported from an export
+	Named                 // the user has named it for this write
 )
 
 // Write is everything about a put that bears on the mode. The zero value is a put from a pipe.
 type Write struct {
 	Origin     Origin
-	Mode       uint16 // that the source asks for; 0: none, so the path keeps its own unless the origin is Named
+	Mode       uint16 // the mode of the source. With 0 the path keeps its own, unless the origin is Named
 	Closed     Closed // who cannot read the source, whatever Mode says. It decides the side, and narrows no private path
 	Executable bool   // whoever may read the value may run it
 	Drops      uint16 // the bits that the path loses, since git says that the file lacks them
 	Key        bool   // the value has a private key, see HasKey
-	Secret     bool   // Closed comes from a format that marks the value as a secret, and not from a mode
-	Recognised bool   // Mode is that of a value with this mark, see Decision
+	Recognised bool   // the source is a value with the mark Decision.Recognised
 
 	Narrow      bool // Mode does not count if it would let more users read or write; for restores
 	MakePrivate bool // the user agrees that a public path becomes private
@@ -79,15 +79,15 @@ func OfFile(file fs.FileMode) Write {
 func (w Write) Private() bool { return Private(w.Mode) || w.Closed.Private() }
 
 // Keep returns the write for a source whose modes mean nothing, apart from the x bit. That is `--mode keep`.
-// A marked secret stays one, unless its path is public.
+// A Secret stays one, unless its path is public.
 func (w Write) Keep(before Before) Write {
-	if w.Secret && !before.Public() {
+	if w.Origin == Secret && !before.Public() {
 		return w
 	}
 	return Write{Executable: w.runs(), Drops: w.Drops, Key: w.Key, MakePrivate: w.MakePrivate}
 }
 
-func (w Write) runs() bool { return (w.Executable || w.Mode&0o100 != 0) && w.Drops&0o100 == 0 }
+func (w Write) runs() bool { return w.Executable || w.Mode&0o100 != 0 }
 
 // Refusal is the reason why a write needs a flag.
 type Refusal uint8
@@ -132,8 +132,8 @@ func Decide(w Write, before Before) Decision {
 		w.Origin, w.Mode = Found, 0
 	}
 	if w.Origin == Named {
-		widens := w.Narrow && Private(before.Mode) && !before.Recognised
-		return Decision{Mode: w.Mode, Sets: true, Recognised: w.Recognised && !widens}
+		admitsGroup := w.Narrow && Private(before.Mode) && !before.Recognised // the mark would let in a group that is kept out
+		return Decision{Mode: w.Mode, Sets: true, Recognised: w.Recognised && !admitsGroup}
 	}
 	mode, refusal := w.side(before)
 	recognised := w.recognised(before, mode)
@@ -163,12 +163,13 @@ func (w Write) recognised(before Before, mode uint16) bool {
 func (w Write) side(before Before) (uint16, Refusal) {
 	switch {
 	case !before.Known():
-		mode, _ := w.atNewPath()
-		return mode, ModeUnknown
+		return w.atNewPath(), ModeUnknown
 	case Private(before.Mode):
 		return w.atPrivatePath(before.Mode), Accepted
+	case !before.exists() && w.Origin == Unclear && !w.Key:
+		return w.atNewPath(), SideUnclear
 	case !before.exists():
-		return w.atNewPath()
+		return w.atNewPath(), Accepted
 	case w.Private():
 		return w.Closed.Limit(cmp.Or(w.Mode, before.Mode)), WouldClose
 	case w.Key && before.Keyless:
@@ -180,20 +181,18 @@ func (w Write) side(before Before) (uint16, Refusal) {
 // keyMode is the mode of a private key from a public source.
 const keyMode = 0o600
 
-// atNewPath returns the side of the source. A key is private, unless somebody has stored it with a public mode.
-func (w Write) atNewPath() (uint16, Refusal) {
+// atNewPath returns the mode of the source. A key is private, unless somebody has stored it with a public mode.
+func (w Write) atNewPath() uint16 {
 	chosen := w.Origin == Stored && w.Mode != 0
 	switch {
-	case w.Private() && w.Origin == Unclear && !w.Key:
-		return w.Closed.Limit(w.Mode), SideUnclear
 	case w.Private():
-		return w.Closed.Limit(w.Mode), Accepted
+		return w.Closed.Limit(w.Mode)
 	case w.Key && !chosen:
-		return keyMode, Accepted
+		return keyMode
 	case w.Origin == Unclear:
-		return OwnerOnly.Limit(w.Mode), SideUnclear
+		return OwnerOnly.Limit(w.Mode)
 	}
-	return w.Mode, Accepted
+	return w.Mode
 }
 
 // atPrivatePath returns a mode by which nobody gains access. A stricter source narrows the path.

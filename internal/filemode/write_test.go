@@ -76,8 +76,8 @@ func TestDecide(t *testing.T) {
 		{"keep, new script", OfFile(0o700).Keep(fresh), fresh, sets(0o755)},
 		{"keep, public path", OfFile(0o600).Keep(public), public, keeps(0)},
 		{"keep, private path", OfFile(0o600).Keep(stored(0o640)), stored(0o640), keeps(0o640)},
-		{"keep, new Secret", Write{Closed: OwnerOnly, Secret: true}.Keep(fresh), fresh, sets(0o600)},
-		{"keep, Secret at a public path", Write{Closed: OwnerOnly, Secret: true}.Keep(public), public, keeps(0)},
+		{"keep, new Secret", Write{Origin: Secret, Closed: OwnerOnly}.Keep(fresh), fresh, sets(0o600)},
+		{"keep, Secret at a public path", Write{Origin: Secret, Closed: OwnerOnly}.Keep(public), public, keeps(0)},
 		{"keep, new key", Write{Mode: 0o640, Key: true}.Keep(fresh), fresh, sets(0o600)},
 		{"keep, key is added", Write{Mode: 0o600, Key: true}.Keep(keyless), keyless, refused(GainsKey)},
 

@@ -19,6 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
 )
@@ -181,20 +182,20 @@ func openImport(env *cli.Env, name string, o *importOptions) (in importer.Input,
 	return openStream(env, name, o)
 }
 
-// privateMode returns the convert.Value.FromPrivate for the values of an input that is no directory.
-func privateMode(name string) uint16 {
+// closedTo returns the convert.Value.FromPrivate for the values of an input that is no directory.
+func closedTo(name string) filemode.Closed {
 	stat := os.Stdin.Stat
 	if name != "-" {
 		stat = func() (os.FileInfo, error) { return os.Stat(name) }
 	}
 	info, err := stat()
-	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o004 != 0 {
+	if err != nil || !info.Mode().IsRegular() || !filemode.KeepsOthersOut(info.Mode()) {
 		return 0
 	}
 	if file, ok := info.Sys().(*syscall.Stat_t); ok && file.Nlink == 0 { // the temporary file of a shell's here-document
 		return 0
 	}
-	return 0o600 | uint16(info.Mode()&0o040)
+	return filemode.OwnerOnly &^ filemode.Closed(info.Mode()&0o040)
 }
 
 // inPrivateDir reports whether the input is an env or YAML file in a directory that other users cannot enter.

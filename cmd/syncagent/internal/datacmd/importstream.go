@@ -8,15 +8,16 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/filemode"
 )
 
 // stream is an input that is no directory. An import reads it once to check it, and again to write it.
 type stream struct {
 	env     *cli.Env
-	format  string // empty: it is detected
-	name    string // of its file; empty for standard input
-	private uint16 // the convert.Value.FromPrivate of its values
-	hidden  bool   // their Hidden
+	format  string          // empty: it is detected
+	name    string          // of its file; empty for standard input
+	private filemode.Closed // the convert.Value.FromPrivate of its values
+	hidden  bool            // their Hidden
 
 	file  io.ReadSeeker // nil: the input is a pipe
 	start int64         // of the input in file
@@ -32,7 +33,7 @@ func openStream(env *cli.Env, name string, o *importOptions) (importer.Input, er
 	if err != nil {
 		return importer.Input{}, err
 	}
-	s := &stream{env: env, format: o.format, private: privateMode(name), hidden: o.inPrivateDir(name), preview: o.DryRun}
+	s := &stream{env: env, format: o.format, private: closedTo(name), hidden: o.inPrivateDir(name), preview: o.DryRun}
 	if name != "-" {
 		s.name = name
 	}
