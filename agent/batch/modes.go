@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -41,6 +42,14 @@ func (c *ModeChange) Apply(put *apiv1.PutRequest) {
 	put.Recognised = c.Sets && c.Recognised && !c.oldAgent
 }
 
+// Warning says so if a private path lets fewer users read than its source does. Otherwise it is empty.
+func (c *ModeChange) Warning() string {
+	if filemode.Private(c.Before.Mode) && c.Source.Mode&^c.Mode&0o044 != 0 {
+		return "the stored mode stays, since only --mode opens a value"
+	}
+	return ""
+}
+
 // Modes decides the modes of a command's puts. It collects the refusals and notes, so that a million of them cost one message.
 type Modes struct {
 	ModeFlags
@@ -49,6 +58,8 @@ type Modes struct {
 	unknown                           string // the first path
 	sheltered, tracked, closed, keyed Named  // the other refusals
 	newPrivate, newPublic             Named  // new paths whose sources are private
+
+	warnings map[string]Named // by text
 }
 
 func (m *Modes) decide(w filemode.Write, before filemode.Before) filemode.Decision {
@@ -65,8 +76,8 @@ func (m *Modes) MayRefuse(source filemode.Write) bool {
 	return m.decide(source, filemode.Before{}).Refusal != filemode.Accepted || m.decide(source, public).Refusal != filemode.Accepted
 }
 
-// needsAgent reports whether the decision depends on more than the caller has seen: a path that shows no value may be hidden, or keep
-// the side of a deleted one. The agent itself judges a put that keeps its mode.
+// needsAgent reports whether to ask the agent about a path before the write. A path that shows no value may have a hidden or deleted
+// one, whose side counts. A plain put needs no question, because the agent decides its mode when it is written.
 func (m *Modes) needsAgent(c *ModeChange) bool {
 	switch {
 	case c.Source.Origin == filemode.Named:
@@ -180,8 +191,34 @@ func (m *Modes) Note(c *ModeChange) {
 	}
 }
 
-// PrintNotes names the new paths whose sources are private.
+// Warn adds the path of a change to a warning. An empty text is no warning.
+func (m *Modes) Warn(text string, c *ModeChange) {
+	if text == "" {
+		return
+	}
+	if m.warnings == nil {
+		m.warnings = map[string]Named{}
+	}
+	paths := m.warnings[text]
+	switch {
+	case c.Before.Mode != c.Mode:
+		paths.Add(fmt.Sprintf("%s (%04o to %04o)", c.Path, c.Before.Mode, c.Mode))
+	case c.Mode != 0:
+		paths.Add(fmt.Sprintf("%s (%04o)", c.Path, c.Mode))
+	default:
+		paths.Add(c.Path)
+	}
+	m.warnings[text] = paths
+}
+
+// PrintNotes prints the warnings, and names the new paths whose sources are private.
 func (m *Modes) PrintNotes(to Reporter) {
+	for _, text := range slices.Sorted(maps.Keys(m.warnings)) {
+		to.Warn("%s: %s", text, m.warnings[text])
+	}
+	if len(m.warnings) > 0 {
+		to.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")
+	}
 	if n := m.newPublic; n.Count > 0 {
 		to.Note("--mode keep makes %s public, although the source is private: %s", api.Counted(n.Count, "new value"), n)
 	}

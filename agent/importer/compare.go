@@ -109,7 +109,7 @@ func modeOf(put *apiv1.PutRequest) *uint32 {
 // keep counts a value that the store has already.
 func (i *Importer) keep(put *apiv1.PutRequest, v *convert.Value, old shown, mode *batch.ModeChange) {
 	i.report.Unchanged++
-	i.warnings.add(i.modeWarning(v, mode, false), mode)
+	i.modes.Warn(i.modeWarning(v, mode, false), mode)
 	if i.Waiter != nil {
 		i.Waiter.Expect(put.GetPath(), old.version)
 	}

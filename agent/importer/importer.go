@@ -49,7 +49,6 @@ type Importer struct {
 	collects bool // the changes are for a rollout, which can leave nothing out
 	report   Report
 	modes    batch.Modes
-	warnings modeWarnings
 	refused  refusals
 
 	kubelet kubeletCopies
@@ -108,7 +107,7 @@ func New(s Session, prefix string, o Options, source string) (*Importer, error) 
 	o.DryRun = o.DryRun || o.Differ != nil
 	o.Git = cmp.Or(o.Git, &gitindex.Checkouts{})
 	i := &Importer{
-		Options: o, Session: s, prefix: prefix, filter: selection, own: own, warnings: modeWarnings{}, source: source,
+		Options: o, Session: s, prefix: prefix, filter: selection, own: own, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
 		unseen: map[string]error{}, modes: batch.Modes{ModeFlags: o.ModeFlags}, largeKeys: map[string]bool{},

@@ -3,7 +3,6 @@ package importer
 import (
 	"context"
 	"crypto/sha256"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -194,7 +193,7 @@ func (i *Importer) endLookAhead(ctx context.Context) error {
 // noteMode collects what the user must know about the mode of a put.
 func (i *Importer) noteMode(v *convert.Value, c *batch.ModeChange) {
 	i.modes.Note(c)
-	i.warnings.add(i.modeWarning(v, c, true), c)
+	i.modes.Warn(i.modeWarning(v, c, true), c)
 }
 
 // printModes prints all warnings and notes about modes.
@@ -203,7 +202,6 @@ func (i *Importer) printModes() {
 		i.User.Warn("the git index of %s cannot be read, so the modes come from the disk, and no value loses an x bit or a write bit", i.source)
 		i.User.Hint("syncagent reads no index that is split, sparse or of SHA-256; name the mode of each value that git should have changed")
 	}
-	i.warnings.print(i.User)
 	i.modes.PrintNotes(i.User)
 }
 
@@ -223,38 +221,8 @@ func (i *Importer) modeWarning(v *convert.Value, c *batch.ModeChange, written bo
 		return "the mode of the file lets more users read or write the value than before"
 	case file == 0o777 && c.Mode != 0o777 && written:
 		return "the mode 0777 is not imported, since disks without modes give it to every file"
-	case filemode.Private(old) && c.Source.Mode&^c.Mode&0o044 != 0,
-		old != 0 && file != 0 && file != 0o777 && !written && !c.Source.Private() && (file^old)&readOrRun != 0:
+	case old != 0 && file != 0 && file != 0o777 && !written && !c.Source.Private() && (file^old)&readOrRun != 0:
 		return "the stored mode stays, since only --mode opens a value or takes its x bits"
 	}
-	return ""
-}
-
-// modeWarnings collects the paths of each warning, so that a million files cost one message.
-type modeWarnings map[string]batch.Named
-
-// add notes a warning about a change. The text may be empty.
-func (w modeWarnings) add(text string, c *batch.ModeChange) {
-	if text == "" {
-		return
-	}
-	paths := w[text]
-	switch {
-	case c.Before.Mode != c.Mode:
-		paths.Add(fmt.Sprintf("%s (%04o to %04o)", c.Path, c.Before.Mode, c.Mode))
-	case c.Mode != 0:
-		paths.Add(fmt.Sprintf("%s (%04o)", c.Path, c.Mode))
-	default:
-		paths.Add(c.Path)
-	}
-	w[text] = paths
-}
-
-func (w modeWarnings) print(user User) {
-	for _, text := range slices.Sorted(maps.Keys(w)) {
-		user.Warn("%s: %s", text, w[text])
-	}
-	if len(w) > 0 {
-		user.Hint("`syncagent put PATH @FILE --mode MODE` sets the mode of a path")
-	}
+	return c.Warning()
 }

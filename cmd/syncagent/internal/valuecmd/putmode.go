@@ -41,9 +41,7 @@ func (s putSource) write(keep bool) (w filemode.Write) {
 // decideMode gives a put that names no mode the one that follows from its source, or returns the refusal.
 func decideMode(ctx context.Context, env *cli.Env, w *writer.Writer, r *apiv1.PutRequest, source putSource, flags batch.ModeFlags) (err error) {
 	c := &batch.ModeChange{Path: r.GetPath(), Source: source.write(flags.Keep)}
-	if source.large == nil || flags.MakePrivate || flags.Keep || c.Source.Mode != 0 { // otherwise the agent's search is enough
-		c.Source.Key, err = batch.HasKey(r.GetValue(), source.large)
-	}
+	c.Source.Key, err = batch.HasKey(r.GetValue(), source.large)
 	if err != nil {
 		return err
 	}
@@ -57,18 +55,13 @@ func decideMode(ctx context.Context, env *cli.Env, w *writer.Writer, r *apiv1.Pu
 	if err := modes.Refusal(""); err != nil {
 		return err
 	}
-	if flags.Keep {
-		modes.Note(c)
-		modes.PrintNotes(env)
-	}
+	modes.Note(c)
+	modes.PrintNotes(env)
 	closes := c.Before.Public() && filemode.Private(c.Mode)
 	if !c.Sets || (c.Before.Mode != 0 && !closes) { // a temporary file must not take a group's access away
 		return nil
 	}
 	c.Apply(r)
-	if c.Source.Mode != 0 && !flags.Keep {
-		env.Note("the path gets the mode %04o of the file, and keeps it in later puts; --mode sets another, and --mode default removes it", c.Mode)
-	}
 	if c.Mode&0o044 == 0o040 {
 		env.Note("the group of the file is not stored: on a host that lacks the file, the mirror needs the setting `group`")
 	}
