@@ -36,7 +36,7 @@ func shownBy(e *apiv1.Entry) shown {
 	s.outdated, s.recognised = e.GetOutdated(), e.GetRecognised()
 	if e.GetLarge() {
 		copy(s.sum[:], e.GetLargeId())
-	} else if !filemode.Private(uint16(s.mode)) {
+	} else if !filemode.Private(s.mode) {
 		s.keyless = !filemode.HasKey(e.GetValue())
 	}
 	return s

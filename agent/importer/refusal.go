@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ func (r *refusals) addCauses(v *convert.Value, c *batch.ModeChange) {
 		r.addCause(".")
 	}
 	r.addCause(v.Shelter.Dir)
-	if filemode.Private(uint16(v.File & fs.ModePerm)) {
+	if filemode.Private(v.File) {
 		r.addCause(v.Name)
 	}
 }

@@ -23,10 +23,9 @@ func Of(file fs.FileMode, old uint16) uint16 {
 	return mode
 }
 
-// Private reports whether a stored mode keeps other users out.
-func Private(mode uint16) bool {
-	const othersRead = 0o004
-	return mode != 0 && mode&othersRead == 0
+// Private reports whether a stored mode or a setting keeps other users out. The mode 0 stands for none, which is public.
+func Private[M ~uint16 | ~uint32](mode M) bool {
+	return mode&0o777 != 0 && KeepsOthersOut(fs.FileMode(mode))
 }
 
 // TakesRead reports whether the file_mode of a mirror keeps the group or other users from a file that its stored mode lets them read.

@@ -104,7 +104,7 @@
 //	rescuer      saves edits that have lost a conflict                   conflicts_save.go
 //	conflicts    finds such edits, and has the agent report them         conflicts.go
 //	shelters     published directories that are closed or opened         push_shelters.go
-//	hazards      files whose publication may do harm                     hazards.go, push_private.go
+//	hazards      files whose publication may do harm                     push_private.go
 //	publisher    writes local changes to the source                      push.go
 //	locker       asks for the restart lock; it outlasts the session      lock.go
 //	commands     starts check, trial and probe                           commands.go

@@ -12,9 +12,8 @@ import (
 	"syncagent/sync/mirror/internal/statedir"
 )
 
-// A strict umask makes imported files private, and the mirror cannot tell that from a choice. So it narrows the mode of
-// a file that everyone could read, and names it in a note. That ends when the file is public again or gone, and otherwise after a
-// month. A private Options.FileMode is a choice, and gets no note.
+// A value that is private can close a file that everyone could read on this host, and its writer does not see that. So the mirror names
+// the file in a note, until it is public again or gone, and at most for a month. With a private Options.FileMode there is no note.
 
 const (
 	madePrivateFile = ".private" // has ledger.madePrivate; only a note depends on it

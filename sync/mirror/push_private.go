@@ -16,6 +16,25 @@ import (
 //   - A public value stays public in a directory that was closed all along, because other hosts may serve it. That is an alarm.
 //   - A private value stays private if its file is rewritten with a public mode: an editor may have exposed a key. That is a note.
 
+// hazards finds the published files whose values differ in this way. A nil one finds none.
+type hazards struct {
+	site
+	shelters      *shelters
+	exposed       layout.Set // files that other users can read on other hosts, but not here
+	privateValues layout.Set // public files whose values are private
+}
+
+func newHazards(at site, dirs *shelters) *hazards {
+	return &hazards{site: at, shelters: dirs, exposed: layout.Set{}, privateValues: layout.Set{}}
+}
+
+func (h *hazards) beginPass() {
+	if h != nil && h.todo.isFull() {
+		clear(h.exposed)
+		clear(h.privateValues)
+	}
+}
+
 // noteFile takes an item after shelters.noteFile, and remembers whether file and value differ.
 func (h *hazards) noteFile(i *plan.Item) {
 	if h == nil {
@@ -55,15 +74,15 @@ func (h *hazards) describeExposed() string {
 	return filemode.ExposedAlarm(filepath.Join(h.o.Dir, first), filepath.Join(h.o.Dir, shelter))
 }
 
-// privateNotes returns the note about these files. The pass may have changed the mode of the file or of the value since noteFile.
-func (h *hazards) privateNotes() []string {
-	if filemode.KeepsOthersOut(h.o.fileMode()) { // a choice
+// notes names the first public file whose value is private. It looks again, since the pass may have changed either mode after noteFile.
+func (h *hazards) notes() []string {
+	if h == nil || filemode.KeepsOthersOut(h.o.fileMode()) { // with such a file_mode, the user wants private values
 		return nil
 	}
 	var changes []filemode.PrivateChange
 	for _, path := range slices.Sorted(maps.Keys(h.privateValues)) {
 		stored := fs.FileMode(h.desired.Files[path].SourceMode)
-		if stored == 0 || !filemode.KeepsOthersOut(stored) || h.todo.isMarked(path) {
+		if !filemode.Private(stored) || h.todo.isMarked(path) {
 			continue
 		}
 		file := filepath.Join(h.o.Dir, path)

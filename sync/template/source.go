@@ -293,7 +293,7 @@ func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) 
 	}
 	result.Mode &= v.Mode
 	result.versionMode &= v.Mode
-	if result.versionMode != result.Mode && !filemode.Private(uint16(s.modeOfFile())) {
+	if result.versionMode != result.Mode && !filemode.Private(s.modeOfFile()) {
 		result.versionMode = result.Mode
 	}
 	s.limitByDirectories(&result)

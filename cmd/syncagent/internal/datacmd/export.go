@@ -239,7 +239,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 			return nil
 		}
 		written++
-		secret = secret || filemode.Private(uint16(e.GetMode()))
+		secret = secret || filemode.Private(e.GetMode())
 		if in.Failed == nil {
 			faulty = err
 		}

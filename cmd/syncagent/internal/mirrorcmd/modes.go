@@ -34,9 +34,9 @@ func warnOfStoredModes(ctx context.Context, env *cli.Env, agent *client.Client, 
 	if f.settings.Group != "" && f.settings.FileMode&groupReads != 0 {
 		notices = append(notices, closedToGroup(env, &f.settings))
 	}
-	switch chosen := fs.FileMode(f.settings.FileMode); {
+	switch {
 	case f.settings.Mode == string(mirror.ModePush), env.Quiet: // cron would mail it at every run
-	case chosen != 0 && filemode.KeepsOthersOut(chosen): // a choice
+	case filemode.Private(f.settings.FileMode): // the user wants private files
 	case f.dryRun || f.service != "": // any other run logs it
 		notices = append(notices, closedToAll(env, m.Mirror.Status()))
 	}

@@ -262,7 +262,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 			env.Note("the text is private, because %s", m.Template().PrivateCause())
 		}
 		chosen := fs.FileMode(t.FileMode)
-		hidden := filemode.KeepsOthersOut(fs.FileMode(mode)) || (chosen != 0 && filemode.KeepsOthersOut(chosen))
+		hidden := filemode.KeepsOthersOut(fs.FileMode(mode)) || filemode.Private(chosen)
 		return previewRendering(env, file, text, hidden, f.preview.Reveal)
 	}
 	err = m.Once(ctx)

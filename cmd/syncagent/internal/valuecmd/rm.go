@@ -85,7 +85,7 @@ func mentionErase(ctx context.Context, env *cli.Env, path string, recursive bool
 	defer cancel()
 	private := false
 	_, _ = env.Agent().Entries(ctx, &apiv1.ListRequest{Prefix: path, BeforeDelete: true}, func(e *apiv1.Entry) error { // it is only a hint
-		private = filemode.Private(uint16(e.GetMode())) && (recursive || e.GetPath() == path)
+		private = filemode.Private(e.GetMode()) && (recursive || e.GetPath() == path)
 		if private || !recursive {
 			return errFirst
 		}

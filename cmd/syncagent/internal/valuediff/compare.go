@@ -15,6 +15,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"syncagent/agent/batch"
+	"syncagent/internal/filemode"
 )
 
 // MaxText is the size of the largest value whose lines are compared.
@@ -45,7 +46,7 @@ func Read(content io.Reader) (Side, error) {
 	return Side{exists: true, text: text, sum: [sha256.Size]byte(hash.Sum(nil))}, err
 }
 
-func (s Side) private() bool { return s.Secret || s.Mode != 0 && s.Mode&0o004 == 0 }
+func (s Side) private() bool { return s.Secret || filemode.Private(s.Mode) }
 
 func (s Side) lines() int { return bytes.Count(s.text, []byte("\n")) }
 

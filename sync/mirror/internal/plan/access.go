@@ -37,9 +37,9 @@ func (k Kept) modeOfKey(d Desired) fs.FileMode {
 	mode, setting := fs.FileMode(d.SourceMode), fs.FileMode(d.Setting)
 	var chosen fs.FileMode
 	switch {
-	case isPrivate(setting):
+	case filemode.Private(setting):
 		chosen = setting
-	case isPrivate(k.Mode) && k.Owns(d):
+	case filemode.Private(k.Mode) && k.Owns(d):
 		chosen = k.Mode
 	}
 	if chosen&groupReads != 0 {
@@ -51,9 +51,6 @@ func (k Kept) modeOfKey(d Desired) fs.FileMode {
 // Within returns a mode without the bits that a limit lacks. A program stays executable for those who may read it.
 func Within(mode, limit fs.FileMode) fs.FileMode { return mode & (limit | (limit&0o444)>>2) }
 
-// isPrivate reports whether a mode is known, and keeps other users from reading.
-func isPrivate(mode fs.FileMode) bool { return filemode.Private(uint16(mode)) }
-
 // YieldsToFile reports whether the stored mode is a public one that must not open a private file. Imports and mirrors store modes such
 // as 0755 unasked. They never store one such as 0644 for a new path, so somebody has named that.
 func (d *Desired) YieldsToFile() bool {
@@ -64,7 +61,7 @@ func (d *Desired) YieldsToFile() bool {
 // Outweighs reports whether the kept mode is private, and the stored mode must not open the file.
 func (k Kept) Outweighs(d Desired) bool {
 	wasScript := k.Despite != 0 && k.Despite == fs.FileMode(d.SourceMode) && d.Setting == 0
-	return isPrivate(k.Mode) && (d.YieldsToFile() || wasScript)
+	return filemode.Private(k.Mode) && (d.YieldsToFile() || wasScript)
 }
 
 // For returns k as it is recorded with the file of a version. A chmod -x or a commit stores 0644 too, but nobody has named that mode.
@@ -82,16 +79,18 @@ func (k Kept) For(d Desired) Kept {
 // may then read private values, so the file's owner and group have to be trusted. A chmod to a public mode counts only for a public text.
 func (k Kept) sheltersText(d Desired, has fs.FileMode) bool {
 	exposes := has&othersRead != 0 && d.Private()
-	return isPrivate(k.Mode) && k.Owns(d) && (has == 0 || has == k.Mode || exposes)
+	return filemode.Private(k.Mode) && k.Owns(d) && (has == 0 || has == k.Mode || exposes)
 }
 
 // ChosenPrivate reports whether a file has a private mode that the mirror did not give it.
-func (i *Item) ChosenPrivate(has fs.FileMode) bool { return isPrivate(has) && has != i.Base.Mode }
+func (i *Item) ChosenPrivate(has fs.FileMode) bool {
+	return filemode.Private(has) && has != i.Base.Mode
+}
 
 // ModeAsFound is ModeFor before the mirror has decided what it keeps of the file that is there.
 func (i *Item) ModeAsFound(has fs.FileMode) fs.FileMode {
 	sameText := i.HasBase && i.Base.Version == i.Desired.Version // a private file is narrowed with its next text
-	if i.Desired.KeepsMode && (i.ChosenPrivate(has) || (sameText && isPrivate(has))) {
+	if i.Desired.KeepsMode && (i.ChosenPrivate(has) || (sameText && filemode.Private(has))) {
 		return has
 	}
 	return i.Base.Kept.ModeFor(i.Desired, has)

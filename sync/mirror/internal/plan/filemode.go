@@ -34,9 +34,7 @@ func (i *Item) LosesChmod() bool {
 const othersRead = 0o004
 
 // storedPrivate reports whether the value keeps other users from reading its files, whatever the settings of their mirrors.
-func (i *Item) storedPrivate() bool {
-	return i.Desired.SourceMode != 0 && i.Desired.SourceMode&othersRead == 0
-}
+func (i *Item) storedPrivate() bool { return filemode.Private(i.Desired.SourceMode) }
 
 // IsPublic reports whether there is a file, and neither its mode nor that of its value keeps other users from reading it.
 func (i *Item) IsPublic() bool {
