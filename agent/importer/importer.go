@@ -17,7 +17,7 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/gitindex"
+	"syncagent/internal/sys/git"
 	"syncagent/internal/sys/ioerr"
 	"syncagent/internal/unary"
 )
@@ -34,7 +34,7 @@ type Options struct {
 
 	batch.ModeFlags
 	FollowsGit bool                // a file that git tracks has the x bit of git, and no write bits for other users
-	Git        *gitindex.Checkouts // lets several imports share the indexes that they read; may be nil
+	Git        *git.Checkouts // lets several imports share the indexes that they read; may be nil
 }
 
 // Importer compares the values of a directory or stream with the store, and writes what differs. Some 1,000 values are compared at a
@@ -105,7 +105,7 @@ func New(s Session, prefix string, o Options, source string) (*Importer, error) 
 		return nil, api.Errorf("usage", "%v", err)
 	}
 	o.DryRun = o.DryRun || o.Differ != nil
-	o.Git = cmp.Or(o.Git, &gitindex.Checkouts{})
+	o.Git = cmp.Or(o.Git, &git.Checkouts{})
 	i := &Importer{
 		Options: o, Session: s, prefix: prefix, filter: selection, own: own, source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},

@@ -11,7 +11,7 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/gitindex"
+	"syncagent/internal/sys/git"
 )
 
 // This file describes the values of an import to filemode.Decide.
@@ -50,18 +50,18 @@ func (i *Importer) sourceOf(v *convert.Value) filemode.Write {
 
 // withGit corrects a source by what git knows of it. Git has no private files, so a tracked one may be private only by the umask of
 // its checkout. Whole says that the file is the value, and not a list of values.
-func (i *Importer) withGit(w filemode.Write, status gitindex.Status, whole bool) filemode.Write {
-	if status != gitindex.Untracked && w.Private() {
+func (i *Importer) withGit(w filemode.Write, status git.Status, whole bool) filemode.Write {
+	if status != git.Untracked && w.Private() {
 		w.Origin = filemode.Unclear
 	}
-	if status == gitindex.Untracked || !whole || (!i.FollowsGit && !i.Keep) {
+	if status == git.Untracked || !whole || (!i.FollowsGit && !i.Keep) {
 		return w
 	}
-	if status == gitindex.Unknown {
+	if status == git.Unknown {
 		i.lacksIndex = true
 		return w
 	}
-	w.Executable = status == gitindex.Executable
+	w.Executable = status == git.Executable
 	if filemode.Private(w.Mode) {
 		w.Mode &^= runBits
 	} else {

@@ -19,7 +19,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
-	"syncagent/internal/sys/gitindex"
+	"syncagent/internal/sys/git"
 	"syncagent/internal/text/lazyregexp"
 )
 
@@ -95,13 +95,13 @@ func (f *file) complete() error {
 		return fmt.Errorf("%d directories, the limit is %d", len(f.Directories), maxDirectories)
 	}
 	f.Policy, f.Services = f.beside(f.Policy), f.beside(f.Services)
-	git := &gitindex.Checkouts{}
+	checkouts := &git.Checkouts{}
 	for n, d := range f.Directories {
 		if d == nil || d.Dir == "" || d.Prefix == "" {
 			return fmt.Errorf("directories[%d] needs dir and prefix", n)
 		}
 		d.Dir = f.beside(d.Dir)
-		if err := d.complete(git); err != nil {
+		if err := d.complete(checkouts); err != nil {
 			return fmt.Errorf("directories[%d]: %w", n, err)
 		}
 	}
@@ -120,7 +120,7 @@ func (f *file) beside(name string) string {
 	return name
 }
 
-func (d *directory) complete(git *gitindex.Checkouts) (err error) {
+func (d *directory) complete(checkouts *git.Checkouts) (err error) {
 	d.Prefix, err = record.CleanPrefix(d.Prefix)
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (d *directory) complete(git *gitindex.Checkouts) (err error) {
 	if err != nil {
 		return err
 	}
-	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, FollowLinks: d.FollowLinks, FollowsGit: true, Git: git}
+	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, FollowLinks: d.FollowLinks, FollowsGit: true, Git: checkouts}
 	d.options.MakePrivate, d.options.Keep = d.MakePrivate, d.Mode == writer.KeepMode
 	d.options.Mode, err = writer.ParseMode("mode", d.Mode)
 	return err

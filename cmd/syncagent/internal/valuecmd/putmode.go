@@ -12,7 +12,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
-	"syncagent/internal/sys/gitindex"
+	"syncagent/internal/sys/git"
 )
 
 // putSource is where the value of a put comes from.
@@ -32,7 +32,7 @@ func (s putSource) write(keep bool) (w filemode.Write) {
 		w.Mode &^= 0o111
 	}
 	name, isFile := strings.CutPrefix(s.arg, "@")
-	if isFile && w.Private() && new(gitindex.Checkouts).Status(name) != gitindex.Untracked {
+	if isFile && w.Private() && new(git.Checkouts).Status(name) != git.Untracked {
 		w.Origin = filemode.Unclear
 	}
 	return w

@@ -1,4 +1,4 @@
-package gitindex
+package git
 
 import (
 	"os/exec"

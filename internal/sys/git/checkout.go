@@ -1,6 +1,6 @@
-// Package gitindex says what git knows of a file, from the index of its checkout. It follows worktrees and submodules, and does not
+// Package git says what git knows of a file, from the index of its checkout. It follows worktrees and submodules, and does not
 // need the program git. Every call may block on the disk.
-package gitindex
+package git
 
 import (
 	"bytes"
