@@ -33,7 +33,7 @@ type Options struct {
 	Differ           Differ   // makes the import a dry run that shows each change as a diff; may be nil
 
 	batch.ModeFlags
-	FollowsGit bool                // a file that git tracks has the x bit of git, and no write bits for other users
+	FollowsGit bool           // a file that git tracks has the x bit of git, and no write bits for other users
 	Git        *git.Checkouts // lets several imports share the indexes that they read; may be nil
 }
 

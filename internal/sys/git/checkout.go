@@ -1,135 +1,122 @@
-// Package git says what git knows of a file, from the index of its checkout. It follows worktrees and submodules, and does not
-// need the program git. Every call may block on the disk.
 package git
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"time"
 
-	gitmode "github.com/go-git/go-git/v5/plumbing/filemode"
-	"github.com/go-git/go-git/v5/plumbing/format/index"
+	"github.com/go-git/go-git/v6/plumbing"
+	"github.com/go-git/go-git/v6/plumbing/format/config"
+	"github.com/go-git/go-git/v6/plumbing/format/gitignore"
+	"github.com/go-git/go-git/v6/storage/filesystem"
 )
 
-// Status is what git knows of a file.
-type Status uint8
-
-// The statuses.
-const (
-	Untracked  Status = iota // also outside of any checkout
-	Unknown                  // its checkout has an index that cannot be read whole, as with SHA-256 or core.splitIndex
-	Plain                    // tracked, and not executable
-	Executable               // tracked, and executable
-)
-
-// Tracked reports whether the file is known to be in the index.
-func (s Status) Tracked() bool { return s == Plain || s == Executable }
-
-// Checkouts remembers the indexes that it has read. The zero value is ready. It is not safe for concurrent use.
+// Checkouts finds checkouts, and remembers what it has read of them. The zero value is ready. It needs no Close: go-git closes its
+// files once they are idle.
 type Checkouts struct {
-	byDir map[string]*checkout // by absolute name without links; nil: the directory is in no checkout
+	byDir map[string]*Checkout // by absolute name without links; nil: the directory is in no checkout
 }
 
-type checkout struct {
-	top    string
-	files  map[string]Status // by name below top
-	others Status            // of the files that it does not list
+// Checkout is a working tree with its repository. It reads each part when it is first needed, and does not notice later changes.
+type Checkout struct {
+	top       string // the working tree
+	gitDir    string // has the index and HEAD
+	commonDir string // has what all worktrees share
+	config    *config.Config
+	format    config.ObjectFormat
+
+	head    func() (Commit, error)
+	index   func() (entries, error)
+	indexed time.Time // when the index was written; set by reading it
+	stores  func() []*filesystem.ObjectStorage
+	ignores map[string]*gitignore.Scope // by directory below top
+	trees   map[plumbing.Hash][]treeEntry
 }
 
-// Status returns the status of a file, or of the file that a link leads to.
-func (c *Checkouts) Status(name string) Status {
+// Find returns the nearest checkout that has a file or directory, and its name there, such as "infra/deploy.yaml" or ".". It follows
+// links. The checkout is nil if there is none, or if the file does not exist.
+func (c *Checkouts) Find(name string) (in *Checkout, inRepository string) {
+	name, err := resolve(name)
+	if err != nil { // reading the file reports it
+		return nil, ""
+	}
+	dir := name
+	if info, err := os.Lstat(name); err != nil || !info.IsDir() {
+		dir = filepath.Dir(name)
+	}
+	in = c.around(dir)
+	if in == nil {
+		return nil, ""
+	}
+	inRepository, _ = filepath.Rel(in.top, name) // both are absolute
+	return in, inRepository
+}
+
+// resolve returns the absolute name of a file, without links.
+func resolve(name string) (string, error) {
 	if !filepath.IsAbs(name) {
-		working, _ := os.Getwd()    // without it, the name is not found below
+		working, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
 		name = working + "/" + name // filepath.Abs would apply .. before the links
 	}
-	name, err := filepath.EvalSymlinks(name)
-	if err != nil { // reading the file reports it
-		return Untracked
-	}
-	in := c.around(filepath.Dir(name))
-	if in == nil {
-		return Untracked
-	}
-	relative, _ := filepath.Rel(in.top, name) // both are absolute
-	if status, listed := in.files[relative]; listed {
-		return status
-	}
-	return in.others
+	return filepath.EvalSymlinks(name)
 }
 
 // around returns the nearest checkout at or above a directory, or nil.
-func (c *Checkouts) around(dir string) *checkout {
+func (c *Checkouts) around(dir string) *Checkout {
 	in, seen := c.byDir[dir]
 	if seen {
 		return in
 	}
-	if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil {
-		in = open(dir)
-	} else if dir != "/" {
+	in = open(dir)
+	if in == nil && dir != "/" {
 		in = c.around(filepath.Dir(dir))
 	}
 	if c.byDir == nil {
-		c.byDir = map[string]*checkout{}
+		c.byDir = map[string]*Checkout{}
 	}
 	c.byDir[dir] = in
 	return in
 }
 
-func open(top string) *checkout {
-	in := &checkout{top: top, files: map[string]Status{}}
-	entries, err := readIndex(filepath.Join(gitDir(top), "index"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a repository has no index before its first file
-		in.others = Unknown
+// open returns the checkout whose top is a directory, or nil. As for git, a .git without HEAD is no repository. That is what remains
+// in a copy of a worktree or a submodule.
+func open(top string) *Checkout {
+	gitDir := filepath.Join(top, ".git")
+	if _, err := os.Lstat(gitDir); err != nil {
+		return nil
 	}
-	for _, e := range entries {
-		in.files[e.Name] = Plain
-		if e.Mode == gitmode.Executable {
-			in.files[e.Name] = Executable
-		}
+	if named, found := strings.CutPrefix(readLine(gitDir), "gitdir: "); found { // in a worktree or a submodule, .git is a file
+		gitDir = from(top, named)
 	}
+	if _, err := os.Lstat(filepath.Join(gitDir, "HEAD")); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	in := &Checkout{
+		top:       top,
+		gitDir:    gitDir,
+		commonDir: from(gitDir, readLine(filepath.Join(gitDir, "commondir"))),
+		config:    config.New(),
+		format:    config.SHA1,
+		ignores:   map[string]*gitignore.Scope{},
+		trees:     map[plumbing.Hash][]treeEntry{},
+	}
+	readConfig(in.config, filepath.Join(in.commonDir, "config"), 0)
+	readConfig(in.config, filepath.Join(in.gitDir, "config.worktree"), 0)
+	if in.config.Section("extensions").Option("objectFormat") == string(config.SHA256) {
+		in.format = config.SHA256
+	}
+	in.head = sync.OnceValues(in.readHead)
+	in.index = sync.OnceValues(in.readIndex)
+	in.stores = sync.OnceValue(in.openStores)
 	return in
 }
 
-// gitDir returns the directory that has the index of a checkout. In a worktree or a submodule, .git is a file that names it.
-func gitDir(top string) string {
-	dir := filepath.Join(top, ".git")
-	text, _ := readRegular(dir) // it fails for a directory
-	named, found := strings.CutPrefix(strings.TrimSpace(string(text)), "gitdir: ")
-	switch {
-	case !found:
-		return dir
-	case filepath.IsAbs(named):
-		return named
-	}
-	return filepath.Join(top, named)
-}
-
-// readIndex returns the entries of an index. With an error, they are those that it could read.
-func readIndex(name string) ([]*index.Entry, error) {
-	data, err := readRegular(name)
-	if err != nil {
-		return nil, err
-	}
-	var decoded index.Index
-	err = index.NewDecoder(bytes.NewReader(data)).Decode(&decoded)
-	var noChecksum [20]byte // as index.skipHash and feature.manyFiles write it
-	if errors.Is(err, index.ErrInvalidChecksum) && bytes.HasSuffix(data, noChecksum[:]) {
-		err = nil
-	}
-	return decoded.Entries, err
-}
-
-// readRegular is os.ReadFile that does not block on a pipe.
-func readRegular(name string) ([]byte, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() {
-		return nil, fs.ErrInvalid
-	}
-	return os.ReadFile(name)
-}
+// Top returns the absolute name of the working tree.
+func (in *Checkout) Top() string { return in.top }

@@ -1,0 +1,91 @@
+package git
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/go-git/go-git/v6/plumbing/format/config"
+)
+
+const (
+	maxFileBytes = 1 << 30 // of a file that is read whole. It is enough for an index of ten million files
+	maxNesting   = 10      // of includes, alternates and symbolic refs, as each may form a loop
+)
+
+// openRegular is os.Open that does not block on a pipe.
+func openRegular(name string) (*os.File, error) {
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = &fs.PathError{Op: "open", Path: name, Err: errNotRegular}
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+var errNotRegular = errors.New("not a regular file")
+
+// readRegular is os.ReadFile that does not block on a pipe.
+func readRegular(name string) ([]byte, error) {
+	f, err := openRegular(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // read only
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if len(data) > maxFileBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes", name, maxFileBytes)
+	}
+	return data, err
+}
+
+// readLine returns the text of a file of one line, or "" if it cannot be read.
+func readLine(name string) string {
+	text, _ := readRegular(name)
+	return strings.TrimSpace(string(text))
+}
+
+// isAbsent reports whether an error says that no file has the name.
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// from resolves a name that a file in a directory gives.
+func from(dir, name string) string {
+	if below, found := strings.CutPrefix(name, "~/"); found {
+		return filepath.Join(os.Getenv("HOME"), below)
+	}
+	if filepath.IsAbs(name) {
+		return name
+	}
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // the name may begin with ..
+		dir = resolved
+	}
+	return filepath.Join(dir, name)
+}
+
+// readConfig adds the settings of a file, and of those that it includes without a condition. It takes what it can read.
+func readConfig(into *config.Config, name string, depth int) {
+	text, err := readRegular(name)
+	if err != nil || depth > maxNesting {
+		return
+	}
+	_ = config.NewDecoder(bytes.NewReader(text)).Decode(into) // the settings before a bad line stay
+	included := into.Section("include").OptionAll("path")
+	into.RemoveSection("include")
+	for _, other := range included {
+		readConfig(into, from(filepath.Dir(name), other), depth+1)
+	}
+}
