@@ -59,7 +59,10 @@ func (i *Importer) ask(ctx context.Context, paths []string) (map[string]shown, e
 	for _, path := range paths {
 		have[path] = shown{}
 	}
-	if i.blind {
+	if i.stored != nil {
+		for _, path := range paths {
+			have[path] = i.stored.values[path]
+		}
 		return have, nil
 	}
 	for _, op := range i.Writer.Collected() {
@@ -112,6 +115,9 @@ func (i *Importer) keep(put *apiv1.PutRequest, v *convert.Value, old shown, mode
 	i.modes.Warn(i.modeWarning(v, mode, false), mode)
 	if i.Waiter != nil {
 		i.Waiter.Expect(put.GetPath(), old.version)
+	}
+	if i.rehearsal != nil {
+		i.rehearsal.wanted[put.GetPath()] = old
 	}
 	i.intend(put, old.sum)
 }
@@ -166,6 +172,7 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 		i.report.Written++
 		i.noteMode(v.Value, modes[path])
 		i.intend(put, next.sum)
+		i.rehearsePut(put, v.Value, old, next, int64(len(v.content)))
 		if i.Differ != nil {
 			_, err = i.diffPut(ctx, put, v.Value, bytes.NewReader(v.content))
 		} else {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"maps"
 	"slices"
 
 	"syncagent/agent/api"
@@ -12,15 +13,15 @@ import (
 	"syncagent/internal/record"
 )
 
-// covers reports whether an import can replace a path. The value at the prefix itself is never replaced.
-func (i *Importer) covers(path string) bool {
-	name := record.Relative(i.prefix, path)
-	return name != "" && i.filter.Takes(name)
-}
-
 // below calls fn for the paths of the store that an import can replace. Before that it calls judge, unless that is nil, with what the
 // list lacks.
 func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn func(path string)) error {
+	if i.stored != nil { // ReadStored has judged the gaps
+		for _, path := range slices.Sorted(maps.Keys(i.stored.values)) {
+			fn(path)
+		}
+		return nil
+	}
 	request := &apiv1.ListRequest{Prefix: i.prefix, Names: true}
 	if judge != nil {
 		request = i.checkedNames()
@@ -33,12 +34,6 @@ func (i *Importer) below(ctx context.Context, judge func(*apiv1.Gaps) error, fn 
 	})
 	i.intent.cursor = cmp.Or(i.intent.cursor, cursor)
 	return err
-}
-
-// checkedNames returns a request for the names below the prefix, and for the gaps that the patterns may select.
-func (i *Importer) checkedNames() *apiv1.ListRequest {
-	within := scopeOf(i.prefix, i.filter)
-	return &apiv1.ListRequest{Prefix: i.prefix, Names: true, Check: apiv1.Check_CHECK_ALL, CheckOnly: within.only, CheckExcept: within.except}
 }
 
 // gone returns the paths that the store had at the start and still has, and that the input neither has nor has skipped. Registrations
@@ -60,6 +55,9 @@ func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths
 
 // withoutRegistrations has to ask the agent, because a list of names does not show which paths are registrations.
 func (i *Importer) withoutRegistrations(ctx context.Context, paths []string) ([]string, error) {
+	if i.stored != nil {
+		return slices.DeleteFunc(paths, func(path string) bool { return i.stored.registered[path] }), nil
+	}
 	registered := map[string]bool{}
 	for some := range slices.Chunk(paths, batch.MaxPaths) {
 		_, err := i.Agent.Entries(ctx, &apiv1.ListRequest{Prefix: i.prefix, Paths: some}, func(e *apiv1.Entry) error {
@@ -101,6 +99,7 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 	}
 	for _, path := range gone {
 		i.report.Deleted++
+		i.rehearseDelete(path)
 		if i.Differ != nil {
 			err = i.Differ.Delete(ctx, path, i.sheltered)
 		} else {

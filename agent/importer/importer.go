@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -42,8 +41,7 @@ type Options struct {
 type Importer struct {
 	Options
 	Session
-	prefix   string
-	filter   *filter.Filter
+	Selection
 	own      *batch.Own
 	stream   bool // the input is no directory
 	collects bool // the changes are for a rollout, which can leave nothing out
@@ -77,9 +75,12 @@ type Importer struct {
 	unwritten    unwritten       // only with --diff
 	plannedLarge map[string]bool // the large files that a dry run would write, for the sake of hard links
 	held         error           // of a dry run: why the real one would delete nothing
-	blind        bool            // the prefix is taken to be empty
 	uncounted    error           // the last reason why has could not tell
 	sheltered    bool            // a value came from a private place, so those that --diff shows as deleted may have, too
+
+	// Both are set in a rehearsal, and nil otherwise.
+	stored    *Stored // answers in place of the agent
+	rehearsal *Rehearsal
 }
 
 // Report counts what an import did.
@@ -92,13 +93,9 @@ type Report struct {
 
 // New returns an Importer that writes below prefix. Source is the name of its input.
 func New(s Session, prefix string, o Options, source string) (*Importer, error) {
-	own := batch.OwnOfImport(prefix, o.Include)
-	for _, spared := range own.Prefixes() {
-		o.Exclude = append(slices.Clone(o.Exclude), filter.Exactly(record.Relative(prefix, spared), source))
-	}
-	selection, err := filter.New(o.Include, o.Exclude, prefix, source)
+	selection, err := Select(prefix, o, source)
 	if err != nil {
-		return nil, api.Errorf("usage", "%v", err)
+		return nil, err
 	}
 	kubelet, err := newKubeletCopies(o.Include, prefix, source)
 	if err != nil {
@@ -107,7 +104,7 @@ func New(s Session, prefix string, o Options, source string) (*Importer, error) 
 	o.DryRun = o.DryRun || o.Differ != nil
 	o.Git = cmp.Or(o.Git, &git.Checkouts{})
 	i := &Importer{
-		Options: o, Session: s, prefix: prefix, filter: selection, own: own, source: source,
+		Options: o, Session: s, Selection: selection, own: batch.OwnOfImport(prefix, o.Include), source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
 		unseen: map[string]error{}, modes: batch.Modes{ModeFlags: o.ModeFlags}, largeKeys: map[string]bool{},
@@ -138,7 +135,7 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	defer end()
 	defer i.dropPending()
 	var err error
-	if i.Delete && !i.blind {
+	if i.Delete {
 		judge := func(gaps *apiv1.Gaps) error { return i.checkDelete(ctx, whole, gaps) }
 		err = i.below(ctx, judge, func(path string) { i.census.stored[hashOf(path)] = false })
 	}

@@ -49,6 +49,9 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		return err
 	}
 	old, put, content := have[path], &apiv1.PutRequest{Path: path}, value
+	if i.rehearsal != nil {
+		return i.rehearseLarge(ctx, &largePut{put: put, value: v, old: old, mode: modes[path]}, value)
+	}
 	file, again := value.(io.Seeker)
 	next := after(put, v, old, old.sum, modes[path])
 	if i.Differ != nil {

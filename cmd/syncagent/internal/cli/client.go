@@ -157,6 +157,15 @@ func (env *Env) WithStreamTimeout(ctx context.Context) (context.Context, context
 	return context.WithTimeout(ctx, env.Timeout)
 }
 
+// Patience returns how long the next wait for other hosts may take: usual without --timeout. After the Deadline there is time for
+// one look only.
+func (env *Env) Patience(usual time.Duration) time.Duration {
+	if env.Deadline.IsZero() {
+		return cmp.Or(env.Timeout, usual)
+	}
+	return max(time.Until(env.Deadline), time.Millisecond)
+}
+
 // Ask makes one short call of the agent. It gives up after --timeout, or after ShortTimeout without the flag.
 func Ask[Q, A any](ctx context.Context, env *Env, call func(context.Context, *connect.Request[Q]) (*connect.Response[A], error), request *Q) (*A, error) {
 	return unary.Call(ctx, cmp.Or(env.Timeout, ShortTimeout), call, request)

@@ -27,6 +27,7 @@ type Env struct {
 	Quiet      bool          // --quiet
 	Verbose    bool          // --verbose
 	Timeout    time.Duration // --timeout; 0: the default of each request
+	Deadline   time.Time     // of all waits together; zero: Timeout counts for each
 
 	args            []string       // the command line, without the name of the program
 	client          *client.Client // set by the first call of Agent

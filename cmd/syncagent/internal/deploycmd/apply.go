@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/writer"
-	"syncagent/internal/sys/pause"
 )
 
 type applyOptions struct {
@@ -51,6 +51,9 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if o.write.Wait != "all" && o.write.Wait != "connected" {
 		return cli.Usagef("--wait %q: want all or connected", o.write.Wait)
 	}
+	if env.Timeout > 0 {
+		env.Deadline = time.Now().Add(env.Timeout)
+	}
 	c, err := newComparison(args[0])
 	if err != nil {
 		return err
@@ -58,10 +61,11 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	for _, d := range c.Directories {
 		d.options.Yes = d.Yes || o.Loss.Yes()
 	}
-	d := &deploy{comparison: c, options: o, env: env}
-	var messages bytes.Buffer // each step prints its own again
+	d := &deploy{comparison: c, options: o, env: env, written: map[string]string{}}
+	var messages bytes.Buffer // the steps of the policy and the services print their own again
 	if err := d.check(ctx, env.Aside(&messages)); err != nil {
 		_, _ = messages.WriteTo(env.Stderr)
+		_, _ = d.remarks.WriteTo(env.Stderr)
 		return unwritten(ctx, err)
 	}
 	d.report = newReport(c)
@@ -88,6 +92,10 @@ type deploy struct {
 	env       *cli.Env
 	report    *report
 	publishes bool // the services file is to be signed
+
+	remarks bytes.Buffer      // of the comparison of the values, which a run with nothing to write leaves out
+	written map[string]string // the versions of the values that this run has put or deleted, by path
+	waits   []wait
 }
 
 // check runs the guards of all steps, and makes sure of the keys and rights that they need.
@@ -106,7 +114,7 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	if err := d.compareServices(ctx, env, o.ApplyOptions); err != nil {
 		return err
 	}
-	if err := d.compareValues(ctx, writer.SessionOf(env, signer), nil); err != nil {
+	if err := d.compareValues(ctx, writer.SessionOf(env.Aside(&d.remarks), signer), nil); err != nil {
 		return err
 	}
 	if err := cmp.Or(slices.Concat(d.outdated, d.refusals)...); err != nil {
@@ -117,7 +125,7 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	}
 	var paths []string
 	for _, v := range d.values {
-		paths = append(paths, v.Paths...)
+		paths = append(paths, v.Paths()...)
 	}
 	if d.publishes && !d.agentRule {
 		paths = append(paths, d.services.Paths...)
@@ -157,18 +165,28 @@ func (d *deploy) checkAdminKey(ctx context.Context, env *cli.Env) error {
 }
 
 // run takes the steps. The policy comes first, because it brings the rights and groups for the rest. Values precede the services, whose
-// trial needs them. Parts that are stored already are awaited last: hosts may refuse them until another part has repaired the cause.
+// trial needs them, and those that the old services need are deleted afterwards. Parts that are stored already are awaited last: hosts
+// may refuse them until another part has repaired the cause.
 func (d *deploy) run(ctx context.Context) error {
 	if d.policyDiffers() {
 		if err := d.putPolicy(ctx, d.policy.Begin); err != nil {
 			return err
 		}
 	}
-	changed := slices.DeleteFunc(slices.Clone(d.values), func(v values) bool { return !v.differ() })
-	if err := d.putValues(ctx, changed, d.services.Replaces); err != nil {
+	if err := d.compareDeferred(ctx); err != nil {
+		return err
+	}
+	first, last := d.splitChanges()
+	if len(first.changes)+len(last.changes) > 0 {
+		_, _ = d.remarks.WriteTo(d.env.Stderr)
+	}
+	if err := d.putValues(ctx, first, d.services.Replaces); err != nil {
 		return err
 	}
 	if err := d.putServices(ctx); err != nil {
+		return err
+	}
+	if err := d.putValues(ctx, last, func(string) bool { return false }); err != nil {
 		return err
 	}
 	if d.policy.Unfinished() {
@@ -177,14 +195,41 @@ func (d *deploy) run(ctx context.Context) error {
 		}
 		d.report.policy.State = applied
 	}
-	open := slices.DeleteFunc(slices.Clone(d.values), func(v values) bool { return d.report.values[v.directory].State == applied })
-	if err := d.putValues(ctx, open, func(string) bool { return false }); err != nil {
+	if err := d.awaitRest(ctx); err != nil {
 		return err
 	}
-	if d.policy == nil || d.policy.Differs {
-		return nil
+	if d.policy != nil && !d.policy.Differs {
+		if err := d.report.policy.awaited(d.awaitPolicy(ctx)); err != nil {
+			return err
+		}
 	}
-	return d.report.policy.awaited(d.awaitPolicy(ctx))
+	return d.verify(ctx)
+}
+
+// splitChanges returns the write before the services, and the deletes that have to wait for them. A delete that makes room for a put,
+// as when a file becomes a directory, cannot wait.
+func (d *deploy) splitChanges() (first, last step) {
+	puts, parents := map[string]bool{}, map[string]bool{}
+	for _, c := range d.stepOf(func(c importer.Change) bool { return c.Put != nil }).changes {
+		puts[c.Path] = true
+		for _, dir := range parentsOf(c.Path) {
+			parents[dir] = true
+		}
+	}
+	waits := func(c importer.Change) bool {
+		if c.Put != nil || !d.services.Needs(c.Path) {
+			return false
+		}
+		return !parents[c.Path] && !slices.ContainsFunc(parentsOf(c.Path), func(dir string) bool { return puts[dir] })
+	}
+	return d.stepOf(func(c importer.Change) bool { return !waits(c) }), d.stepOf(waits)
+}
+
+func parentsOf(at string) (dirs []string) {
+	for dir := path.Dir(at); dir != "/"; dir = path.Dir(dir) {
+		dirs = append(dirs, dir)
+	}
+	return dirs
 }
 
 func (d *deploy) putPolicy(ctx context.Context, sign func(context.Context, *cli.Env) error) error {
@@ -219,86 +264,4 @@ func (d *deploy) putServices(ctx context.Context) error {
 		line.wrote()
 	}
 	return line.awaited(d.services.Await(ctx, d.env, o.write))
-}
-
-// putValues imports directories, and only then waits for them: the files of one may need those of another. A refusal does not end the
-// run where judgedAgain reports that other commands are about to judge a changed path.
-func (d *deploy) putValues(ctx context.Context, all []values, judgedAgain func(path string) bool) error {
-	writers, imports := make([]*writer.Writer, len(all)), make([]*importer.Importer, len(all))
-	for n, v := range all {
-		w, err := writer.New(ctx, d.env, d.options.write)
-		if err != nil {
-			return err
-		}
-		w.Continued = n < len(all)-1
-		w.MayBeAlone = !v.differ()
-		i, err := w.NewImporter(v.Prefix, v.options, v.Dir)
-		if err != nil {
-			return err
-		}
-		defer i.Close()
-		writers[n], imports[n] = w, i
-		if err := d.copyValues(ctx, v, w, i); err != nil {
-			return inDirectory(v.directory, err)
-		}
-	}
-	var refusal error
-	for n, v := range all {
-		line := d.report.values[v.directory]
-		if refusal != nil && !line.Written { // after a refusal, the report only lacks the outcome of the other writes
-			continue
-		}
-		err := line.awaited(writers[n].AwaitImport(ctx, imports[n]))
-		switch {
-		case err == nil:
-		case api.CodeOf(err) != api.CodeReplicas:
-			return cmp.Or(refusal, err)
-		case slices.ContainsFunc(v.Paths, judgedAgain):
-			d.env.Note("%s is not in force yet; its services change next, and then the hosts are asked again", v.Prefix)
-		default:
-			refusal = cmp.Or(refusal, err)
-		}
-	}
-	return refusal
-}
-
-func (d *deploy) copyValues(ctx context.Context, v values, w *writer.Writer, i *importer.Importer) error {
-	if v.deferred {
-		d.awaitArrival(ctx, v, w)
-	}
-	files, err := v.open()
-	if err != nil {
-		return err
-	}
-	defer files.Close() //nolint:errcheck // read only
-	err = i.Copy(ctx, importer.Directory(files, false))
-	if err != nil || w.Written > 0 || v.differ() { // Finish fails if a file was left out, which may have been the only change
-		err = i.Finish(err)
-	}
-	line := d.report.values[v.directory]
-	if w.Written > 0 {
-		line.wrote()
-	} else if err == nil && line.State == notApplied {
-		line.State = unchanged
-	}
-	if w.Written > 0 && err != nil {
-		line.State = partly
-	}
-	return err
-}
-
-// arrivalPoll is the pause between two looks for values that are on their way.
-const arrivalPoll = 100 * time.Millisecond
-
-// awaitArrival gives the agent time to fetch the values that the new policy lets it read. The import fails if some are still missing.
-func (d *deploy) awaitArrival(ctx context.Context, v values, w *writer.Writer) {
-	ctx, cancel := context.WithTimeout(ctx, w.CatchUpTime())
-	defer cancel()
-	for _, prefix := range v.subtrees() {
-		for d.env.CheckArrived(ctx, prefix) != nil {
-			if !pause.For(ctx, arrivalPoll) {
-				return
-			}
-		}
-	}
 }

@@ -23,7 +23,7 @@ type comparison struct {
 	*file
 	policy   *policyedit.Plan   // nil: the file names none
 	services *servicesedit.Plan // likewise
-	values   []values
+	values   []*values
 
 	// mayDefer reports whether the new policy brings a right to read some prefixes that the caller lacks now. Then they are compared
 	// once it is in force. It is nil for a plan, which has to fail.
@@ -42,7 +42,23 @@ type values struct {
 	deferred bool // the store could not be read, so all files count as new
 }
 
-func (v values) differ() bool { return v.deferred || len(v.Paths) > 0 }
+func (v *values) differ() bool { return v.deferred || len(v.Changes) > 0 }
+
+func rehearsalsOf(all []*values) (rehearsals []*importer.Rehearsal) {
+	for _, v := range all {
+		rehearsals = append(rehearsals, &v.Rehearsal)
+	}
+	return rehearsals
+}
+
+// commonPrefix returns the longest prefix that covers one or more directories.
+func commonPrefix(all []*values) string {
+	var prefixes []string
+	for _, v := range all {
+		prefixes = append(prefixes, v.Prefix)
+	}
+	return importer.CommonPrefix(prefixes)
+}
 
 func newComparison(name string) (*comparison, error) {
 	f, err := readFile(name)
@@ -71,22 +87,38 @@ func (c *comparison) note(outdated, refusal error) {
 // compareValues rehearses the imports. The differ may be nil.
 func (c *comparison) compareValues(ctx context.Context, s importer.Session, differ importer.Differ) error {
 	for _, d := range c.Directories {
-		v := values{directory: d}
-		err := v.rehearse(ctx, s, differ)
-		if api.CodeOf(err) == api.CodeDenied && c.defers(d.subtrees()...) {
-			v.deferred = true
-			err = v.rehearse(ctx, s, differ)
+		c.values = append(c.values, &values{directory: d})
+	}
+	stored, err := readStored(ctx, s, c.values)
+	if err != nil {
+		return err
+	}
+	for n, v := range c.values {
+		if api.CodeOf(stored[n].Err) == api.CodeDenied && c.defers(v.subtrees()...) {
+			v.deferred, stored[n] = true, importer.Stored{}
 		}
-		if err != nil {
-			return d.needsRead(inDirectory(d, err))
+		if err := v.rehearse(ctx, s, stored[n], differ); err != nil {
+			return v.needsRead(inDirectory(v.directory, err))
 		}
-		c.values = append(c.values, v)
-		c.note(nil, inDirectory(d, v.Refusal))
+		c.note(nil, inDirectory(v.directory, v.Refusal))
 	}
 	return nil
 }
 
-func (v *values) rehearse(ctx context.Context, s importer.Session, differ importer.Differ) error {
+// readStored returns what the store has for each of some directories.
+func readStored(ctx context.Context, s importer.Session, all []*values) ([]importer.Stored, error) {
+	var selections []importer.Selection
+	for _, v := range all {
+		selection, err := importer.Select(v.Prefix, v.options, v.Dir)
+		if err != nil {
+			return nil, inDirectory(v.directory, err)
+		}
+		selections = append(selections, selection)
+	}
+	return importer.ReadStored(ctx, s, selections)
+}
+
+func (v *values) rehearse(ctx context.Context, s importer.Session, stored importer.Stored, differ importer.Differ) error {
 	files, err := v.open()
 	if err != nil {
 		return err
@@ -94,7 +126,7 @@ func (v *values) rehearse(ctx context.Context, s importer.Session, differ import
 	defer files.Close() //nolint:errcheck // read only
 	o := v.options
 	o.Differ = differ
-	v.Rehearsal, err = importer.Rehearse(ctx, s, v.Prefix, o, files, v.Dir, v.deferred)
+	v.Rehearsal, err = importer.Rehearse(ctx, s, v.Prefix, o, files, v.Dir, stored)
 	return err
 }
 

@@ -34,7 +34,7 @@ func (r reloads) sorted() (certain, possible []string) {
 func (c *comparison) findReloads(ctx context.Context, env *cli.Env) (reloads, error) {
 	r := reloads{}
 	for _, v := range c.values {
-		for paths := range slices.Chunk(v.Paths, rollout.MaxChanges) {
+		for paths := range slices.Chunk(v.Paths(), rollout.MaxChanges) {
 			if err := r.addUsers(ctx, env, v.Prefix, paths); err != nil {
 				return nil, err
 			}

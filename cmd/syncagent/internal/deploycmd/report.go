@@ -35,20 +35,41 @@ type line struct {
 	Prefix  string `json:"prefix,omitempty"`
 	State   state  `json:"state"`
 	Written bool   `json:"written"` // by this run
+
+	unfinished bool // the run has written only some changes of the directory
 }
 
 func (l *line) wrote() { l.State, l.Written = unconfirmed, true }
 
-// awaited takes the result of a wait for the hosts, and returns it.
-func (l *line) awaited(err error) error {
+// progress takes how many changes of a directory the run has written so far.
+func (l *line) progress(written, all int) {
+	if written == 0 {
+		return
+	}
+	l.wrote()
+	l.unfinished = written < all
+	if l.unfinished {
+		l.State = partly
+	}
+}
+
+// confirm takes whether the hosts have confirmed what the store has of the part.
+func (l *line) confirm(inForce bool) {
 	switch {
-	case err != nil:
+	case !inForce:
 		l.State = unconfirmed
+	case l.unfinished:
+		l.State = partly
 	case l.Written:
 		l.State = applied
 	default:
 		l.State = unchanged
 	}
+}
+
+// awaited takes the result of a wait for the hosts, and returns it.
+func (l *line) awaited(err error) error {
+	l.confirm(err == nil)
 	return err
 }
 

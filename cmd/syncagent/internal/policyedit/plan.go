@@ -1,7 +1,6 @@
 package policyedit
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -137,8 +136,9 @@ const memberWait = 10 * time.Second
 // Await returns when all members have the policy in force, or all that are connected. Invited hosts that have stopped do not count.
 func (plan *Plan) Await(ctx context.Context, env *cli.Env, onlyConnected bool) error {
 	awaited := func(m member) bool { return !m.GetStopped() && (m.reached() || !onlyConnected) }
+	patience := env.Patience(memberWait)
 	open, _, err := awaitMembers(ctx, env, member.hasPolicy, func(open []member, _ int, waited time.Duration) bool {
-		return waited < cmp.Or(env.Timeout, memberWait) && slices.ContainsFunc(open, awaited)
+		return waited < patience && slices.ContainsFunc(open, awaited)
 	})
 	open = slices.DeleteFunc(open, func(m member) bool { return !awaited(m) })
 	switch {

@@ -27,11 +27,12 @@ type Plan struct {
 	Stranded []string        // rules that the new policy removes, although hosts need them to delete the facts that the file ends
 	Outdated error           // the file would undo changes that it has not seen
 
-	run      Run
-	compared *comparison
-	versions map[string]string      // of the stored copies
-	replaced []*services.Definition // running services whose commands will no longer judge their values
-	sent     *delivery              // nil until Publish
+	run         Run
+	compared    *comparison
+	versions    map[string]string      // of the stored copies
+	replaced    []*services.Definition // running services whose commands will no longer judge their values
+	transitions []transition
+	sent        *delivery // nil until Publish
 }
 
 // Change is what happens to one entry of a group.
@@ -69,7 +70,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		return nil, err
 	}
 	p := &Plan{run: run, compared: c, versions: versions, Differs: !c.isPublished() && len(c.groups) > 0, Refused: c.running.refused}
-	p.Reloads = reloads(c.running, c.policy, &c.file)
+	p.Reloads, p.transitions = reloads(c.running, c.policy, &c.file), c.transitions()
 	newPolicy := run.Policy != nil && run.Policy.Differs // it may take away what the services need
 	if !p.Differs && !p.Refused && !newPolicy {
 		return p, nil

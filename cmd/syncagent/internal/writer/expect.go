@@ -40,9 +40,14 @@ func (e *expected) addWrite(version string, ops []*apiv1.Op) {
 	}
 	e.writes[version] = true
 	for i, op := range ops {
-		e.lines.Add(fmt.Sprintf("%s-%03x %s", version, i, op.GetDelete().GetPath()+op.GetPut().GetPath()))
+		e.lines.Add(versionOf(version, i) + " " + pathOf(op))
 	}
 }
+
+// versionOf returns the version of the path that has an index in a write.
+func versionOf(write string, index int) string { return fmt.Sprintf("%s-%03x", write, index) }
+
+func pathOf(op *apiv1.Op) string { return op.GetDelete().GetPath() + op.GetPut().GetPath() }
 
 // parts returns how often eachPart calls its function.
 func (e *expected) parts() int {
@@ -94,6 +99,13 @@ func (w *Writer) Expect(path, version string) {
 	}
 }
 
+// ExpectDeleted is Expect for a delete. It comes after all calls of Expect.
+func (w *Writer) ExpectDeleted(path, version string) {
+	before := w.unchanged.lines.Count
+	w.Expect(path, version)
+	w.unchanged.deletes += w.unchanged.lines.Count - before
+}
+
 // widenScope makes the scope of the wait cover a path.
 func (w *Writer) widenScope(to string) {
 	w.scope = cmp.Or(w.scope, to)
@@ -108,15 +120,15 @@ func (w *Writer) ExpectListed(ctx context.Context, r *apiv1.ListRequest, covers 
 	if !w.Waits() {
 		return nil
 	}
-	before := w.unchanged.lines.Count
+	expect := w.Expect
+	if r.GetDeleted() {
+		expect = w.ExpectDeleted
+	}
 	_, err := w.env.Agent().Entries(ctx, r, func(e *apiv1.Entry) error {
 		if e.GetExpires() == nil && covers(e) {
-			w.Expect(e.GetPath(), e.GetVersion())
+			expect(e.GetPath(), e.GetVersion())
 		}
 		return nil
 	})
-	if r.GetDeleted() {
-		w.unchanged.deletes += w.unchanged.lines.Count - before
-	}
 	return err
 }

@@ -26,6 +26,14 @@ func (w *Writer) NewImporter(prefix string, o importer.Options, source string) (
 	return importer.New(s, prefix, o, source)
 }
 
+// WriteChanges is importer.Write. It returns the versions that it has written by their paths, also after an error.
+func (w *Writer) WriteChanges(ctx context.Context, changes []importer.Change) (map[string]string, error) {
+	w.versions = map[string]string{}
+	defer func() { w.versions = nil }()
+	err := importer.Write(ctx, w, changes)
+	return w.versions, err
+}
+
 // AwaitImport waits for the hosts, and then looks for writes that the import had not seen.
 func (w *Writer) AwaitImport(ctx context.Context, i *importer.Importer) error {
 	if err := w.AwaitHosts(ctx); err != nil {

@@ -37,13 +37,12 @@ func (o *Options) AddKeyFlag(cmd *cobra.Command) {
 // Writer sends the writes of one command. Write sends one at once. Add and Change collect changes, and send them in atomic writes that
 // stay below all limits. The command calls Finish after its last change, and Await at its end.
 type Writer struct {
-	env       *cli.Env
-	agent     *client.Client             // it signs with the key of --key
-	keyFlag   string                     // see Options.QuotedKeyFlag
-	Written   int                        // changes sent
-	OnWrite   func(*apiv1.WriteResponse) // called after every write; may be nil
-	Continued bool                       // the writes of another Writer follow, so mirrors are to wait for them
-	DryRun    bool                       // Change prints the change instead of adding it
+	env     *cli.Env
+	agent   *client.Client             // it signs with the key of --key
+	keyFlag string                     // see Options.QuotedKeyFlag
+	Written int                        // changes sent
+	OnWrite func(*apiv1.WriteResponse) // called after every write; may be nil
+	DryRun  bool                       // Change prints the change instead of adding it
 
 	// MayBeAlone says that the command only looks at what an earlier one has stored. Unless it writes, --wait connected then only warns
 	// if all other readers are off.
@@ -65,7 +64,9 @@ type Writer struct {
 	result    result   // of Await
 	copies    result   // with furthest: of the wait for STAGE_STORED
 	warnings  warnings
-	planned   batch.Spool // the paths that a dry run would write
+	planned   batch.Spool       // the paths that a dry run would write
+	versions  map[string]string // that WriteChanges has written, by path; nil outside of it
+	refused   bool              // see Refused
 }
 
 // New returns a Writer. It checks the options first, so a wrong one fails before anything is written.
@@ -123,7 +124,7 @@ func (w *Writer) send(ctx context.Context, ops []*apiv1.Op, content io.Reader, c
 	}
 	ctx, cancel := limited(ctx)
 	defer cancel()
-	r, err := w.agent.WritePart(ctx, ops, content, complete && !w.Continued)
+	r, err := w.agent.WritePart(ctx, ops, content, complete)
 	if err == nil {
 		w.wrote(r, ops)
 	}
@@ -220,7 +221,12 @@ func (w *Writer) wrote(r *apiv1.WriteResponse, ops []*apiv1.Op) {
 	if w.wait != nil {
 		w.own.addWrite(r.GetVersion(), ops)
 		for _, op := range ops {
-			w.widenScope(op.GetDelete().GetPath() + op.GetPut().GetPath())
+			w.widenScope(pathOf(op))
+		}
+	}
+	if w.versions != nil {
+		for i, op := range ops {
+			w.versions[pathOf(op)] = versionOf(r.GetVersion(), i)
 		}
 	}
 	w.warnings.add(r)
