@@ -30,8 +30,11 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The tip of the branch. Otherwise a job that is run again applies its old commit, and undoes later merges.
+          # The tip of the branch. Otherwise a job that is run again is refused, because its commit is behind.
           ref: ${{ github.ref }}
+          # The history, by which apply recognises an older checkout. Old files are not needed for that.
+          fetch-depth: 0
+          filter: blob:none
 
       - name: Install
         env:

@@ -130,7 +130,7 @@ func (i *Importer) rehearseDelete(path string) {
 func (i *Importer) findTooLarge(ctx context.Context, changes []Change) (found batch.Named, err error) {
 	var agent *apiv1.ClockResponse
 	for _, c := range changes {
-		if !c.isLarge() {
+		if !c.IsLarge() {
 			continue
 		}
 		if agent == nil {

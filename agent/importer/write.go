@@ -37,13 +37,14 @@ type file struct {
 	sum         [sha256.Size]byte // as in shown
 }
 
-func (c Change) isLarge() bool { return c.file != nil && c.file.size > record.MaxInlineValue }
+// IsLarge reports whether the change needs a write of its own.
+func (c Change) IsLarge() bool { return c.file != nil && c.file.size > record.MaxInlineValue }
 
 // rank orders the changes of a write that has to be split. A mirror can wait only for a large file that was written before the files
 // that name it, and no file may go before its replacement is there.
 func (c Change) rank() int {
 	switch {
-	case c.isLarge():
+	case c.IsLarge():
 		return 0
 	case c.Put != nil:
 		return 1
@@ -73,7 +74,7 @@ func (c Change) send(ctx context.Context, w Writer, last bool) error {
 	}
 	put := proto.CloneOf(c.Put)
 	put.Path, put.IfVersion, put.IfAbsent = c.Path, c.Compared, c.Compared == ""
-	if c.isLarge() {
+	if c.IsLarge() {
 		w.Announce("put", c.Path)
 		return c.file.read(func(content io.Reader) error {
 			checked := &onlySame{unlessSame: unlessSame{Reader: content, sum: c.file.sum}}

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/writer"
@@ -21,7 +22,9 @@ import (
 
 type applyOptions struct {
 	policyedit.ApplyOptions
-	write writer.Options
+	write       writer.Options
+	message     string
+	leaveBehind bool
 }
 
 // Apply returns the command `syncagent apply`.
@@ -41,7 +44,9 @@ a new policy or services file needs the admin key. "syncagent plan --help" descr
 	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
 	o.Loss.AddFlags(cmd)
 	cmd.Flags().Lookup("yes").Usage = "do not ask for confirmation, and import a directory that is empty or seems to be at the wrong depth"
-	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "undo changes of the policy and the services that the files have not seen")
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "deploy an older commit, and undo changes of the policy and the services that the files have not seen")
+	cmd.Flags().BoolVar(&o.leaveBehind, "leave-behind", false, "leave deployed values in the store that FILE no longer selects")
+	cmd.Flags().StringVarP(&o.message, "message", "m", "", "record the run with `TEXT` in place of the commit's subject")
 	cmd.Flags().StringVar(&o.write.Wait, "wait", "all", "wait for `HOSTS`: all, or connected")
 	o.write.AddKeyFlag(cmd)
 	return cmd
@@ -50,6 +55,9 @@ a new policy or services file needs the admin key. "syncagent plan --help" descr
 func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) error {
 	if o.write.Wait != "all" && o.write.Wait != "connected" {
 		return cli.Usagef("--wait %q: want all or connected", o.write.Wait)
+	}
+	if len(o.message) > deployrecord.MaxMessage {
+		return cli.Usagef("--message has %d bytes, the limit is %d", len(o.message), deployrecord.MaxMessage)
 	}
 	if env.Timeout > 0 {
 		env.Deadline = time.Now().Add(env.Timeout)
@@ -91,7 +99,8 @@ type deploy struct {
 	options   applyOptions
 	env       *cli.Env
 	report    *report
-	publishes bool // the services file is to be signed
+	recorder  *recorder // nil: the run writes nothing
+	publishes bool      // the services file is to be signed
 
 	remarks bytes.Buffer      // of the comparison of the values, which a run with nothing to write leaves out
 	written map[string]string // the versions of the values that this run has put or deleted, by path
@@ -105,6 +114,9 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
+	if err := d.records.read(ctx, env); err != nil {
+		return err
+	}
 	if err := d.comparePolicy(ctx, env, o.ApplyOptions); err != nil {
 		return err
 	}
@@ -115,6 +127,9 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 		return err
 	}
 	if err := d.compareValues(ctx, writer.SessionOf(env.Aside(&d.remarks), signer), nil); err != nil {
+		return err
+	}
+	if err := d.records.refusal(d.differs(), o.Overwrite, o.leaveBehind); err != nil {
 		return err
 	}
 	if err := cmp.Or(slices.Concat(d.outdated, d.refusals)...); err != nil {
@@ -131,6 +146,9 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 		paths = append(paths, d.services.Paths...)
 	}
 	if err := may.checkWrite(ctx, paths, d.policyDiffers()); err != nil {
+		return err
+	}
+	if err := d.prepareRecord(ctx, may, signer); err != nil {
 		return err
 	}
 	if !d.policyDiffers() {
@@ -168,6 +186,9 @@ func (d *deploy) checkAdminKey(ctx context.Context, env *cli.Env) error {
 // trial needs them, and those that the old services need are deleted afterwards. Parts that are stored already are awaited last: hosts
 // may refuse them until another part has repaired the cause.
 func (d *deploy) run(ctx context.Context) error {
+	if err := d.beginRecord(ctx); err != nil {
+		return err
+	}
 	if d.policyDiffers() {
 		if err := d.putPolicy(ctx, d.policy.Begin); err != nil {
 			return err
@@ -203,7 +224,10 @@ func (d *deploy) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.verify(ctx)
+	if err := d.verify(ctx); err != nil || d.recorder == nil {
+		return err
+	}
+	return d.recorder.verify(ctx)
 }
 
 // splitChanges returns the write before the services, and the deletes that have to wait for them. A delete that makes room for a put,
@@ -234,13 +258,19 @@ func parentsOf(at string) (dirs []string) {
 
 func (d *deploy) putPolicy(ctx context.Context, sign func(context.Context, *cli.Env) error) error {
 	line := d.report.policy
+	if err := d.recorder.checkLatest(ctx); err != nil {
+		return err
+	}
 	if err := sign(ctx, d.env); err != nil {
 		if d.policy.Signed() {
 			line.State, line.Written = partly, true
 		}
-		return err
+		return cmp.Or(err, d.recordPolicy(ctx))
 	}
 	line.wrote()
+	if err := d.recordPolicy(ctx); err != nil {
+		return err
+	}
 	err := line.awaited(d.awaitPolicy(ctx))
 	if err == nil && d.policy.Unfinished() {
 		line.State = partly
@@ -258,10 +288,16 @@ func (d *deploy) putServices(ctx context.Context) error {
 	}
 	o, line := d.options, d.report.services
 	if d.publishes {
+		if err := d.recorder.checkLatest(ctx); err != nil {
+			return err
+		}
 		if err := d.services.Publish(ctx, d.env, o.write, o.AdminKey, o.Overwrite); err != nil {
 			return err
 		}
 		line.wrote()
+		if err := d.recorder.published(ctx, d.services); err != nil {
+			return err
+		}
 	}
 	return line.awaited(d.services.Await(ctx, d.env, o.write))
 }

@@ -18,12 +18,13 @@ const (
 	partValues   = "values"
 )
 
-// comparison is what a deploy file would change. Call its methods comparePolicy, compareServices and compareValues in this order.
+// comparison is what a deploy file would change. Call records.read, and then its methods comparePolicy, compareServices and compareValues in this order.
 type comparison struct {
 	*file
 	policy   *policyedit.Plan   // nil: the file names none
 	services *servicesedit.Plan // likewise
 	values   []*values
+	records  *records
 
 	// mayDefer reports whether the new policy brings a right to read some prefixes that the caller lacks now. Then they are compared
 	// once it is in force. It is nil for a plan, which has to fail.
@@ -65,11 +66,19 @@ func newComparison(name string) (*comparison, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &comparison{file: f}, f.checkApart()
+	r, err := newRecords(f)
+	if err != nil {
+		return nil, err
+	}
+	return &comparison{file: f, records: r}, f.checkApart()
 }
 
 func (c *comparison) policyDiffers() bool  { return c.policy != nil && c.policy.Differs }
 func (c *comparison) servicesDiffer() bool { return c.services != nil && c.services.Differs }
+
+func (c *comparison) differs() bool {
+	return c.policyDiffers() || c.servicesDiffer() || slices.ContainsFunc(c.values, (*values).differ)
+}
 
 func (c *comparison) defers(prefixes ...string) bool {
 	return c.mayDefer != nil && c.policyDiffers() && c.mayDefer(prefixes...)

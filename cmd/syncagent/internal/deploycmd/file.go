@@ -8,14 +8,17 @@ import (
 	"io"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"syncagent/agent/api"
+	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
@@ -31,29 +34,32 @@ const (
 
 // file is a deploy file. After readFile, its names of files and directories lead there from the working directory.
 type file struct {
+	Name        string       `yaml:"name"`
 	Policy      string       `yaml:"policy"`
 	Services    string       `yaml:"services"`
 	Directories []*directory `yaml:"directories"`
 
-	name string
+	name      string
+	checkouts *git.Checkouts
 }
 
 // directory is one `import --delete`.
 type directory struct {
-	Dir         string   `yaml:"dir"`
-	Prefix      string   `yaml:"prefix"`
-	Include     []string `yaml:"include"`
-	Exclude     []string `yaml:"exclude"`
-	Mode        string   `yaml:"mode"`
-	FollowLinks bool     `yaml:"follow_links"`
-	MakePrivate bool     `yaml:"make_private"`
-	Yes         bool     `yaml:"yes"`
+	Dir         string    `yaml:"dir"`
+	Prefix      string    `yaml:"prefix"`
+	RawInclude  yaml.Node `yaml:"include"` // tells an empty list from none
+	Include     []string  `yaml:"-"`
+	Exclude     []string  `yaml:"exclude"`
+	Mode        string    `yaml:"mode"`
+	FollowLinks bool      `yaml:"follow_links"`
+	MakePrivate bool      `yaml:"make_private"`
+	Yes         bool      `yaml:"yes"`
 
 	options   importer.Options
 	selection *filter.Filter
 }
 
-const fileHint = "the file has policy, services and directories; a directory has dir, prefix, include, exclude, mode, follow_links, make_private and yes"
+const fileHint = "the file has name, policy, services and directories; a directory has dir, prefix, include, exclude, mode, follow_links, make_private and yes"
 
 // goTypes matches where the parser names our types.
 var goTypes = lazyregexp.New(` (in type|into) \S*deploycmd\.\w+`)
@@ -63,7 +69,7 @@ func readFile(name string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &file{name: name}
+	f := &file{name: name, checkouts: &git.Checkouts{}}
 	if err := cmp.Or(f.decode(text), f.complete()); err != nil {
 		return nil, api.Errorf(api.CodeBadConfig, "%s: %s", name, goTypes().ReplaceAllString(err.Error(), "")).WithHint(fileHint)
 	}
@@ -73,17 +79,21 @@ func readFile(name string) (*file, error) {
 func (f *file) decode(text []byte) error {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
-	err := d.Decode(f)
-	if wrong, ok := errors.AsType[*yaml.TypeError](err); ok {
-		return errors.New(strings.Join(wrong.Errors, "; "))
-	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
+	if err := d.Decode(f); err != nil && !errors.Is(err, io.EOF) {
+		return inOneLine(err)
 	}
 	if !errors.Is(d.Decode(&yaml.Node{}), io.EOF) {
 		return errors.New("it has more than one document")
 	}
 	return nil
+}
+
+// inOneLine joins the lines of a parser's error.
+func inOneLine(err error) error {
+	if wrong, ok := errors.AsType[*yaml.TypeError](err); ok {
+		return errors.New(strings.Join(wrong.Errors, "; "))
+	}
+	return err
 }
 
 // complete checks the decoded file.
@@ -94,14 +104,18 @@ func (f *file) complete() error {
 	case len(f.Directories) > maxDirectories:
 		return fmt.Errorf("%d directories, the limit is %d", len(f.Directories), maxDirectories)
 	}
+	if f.Name != "" {
+		if _, err := deployrecord.ParseName(f.Name); err != nil {
+			return err
+		}
+	}
 	f.Policy, f.Services = f.beside(f.Policy), f.beside(f.Services)
-	checkouts := &git.Checkouts{}
 	for n, d := range f.Directories {
 		if d == nil || d.Dir == "" || d.Prefix == "" {
 			return fmt.Errorf("directories[%d] needs dir and prefix", n)
 		}
 		d.Dir = f.beside(d.Dir)
-		if err := d.complete(checkouts); err != nil {
+		if err := d.complete(f.checkouts); err != nil {
 			return fmt.Errorf("directories[%d]: %w", n, err)
 		}
 	}
@@ -128,9 +142,15 @@ func (d *directory) complete(checkouts *git.Checkouts) (err error) {
 	if record.Reserved(d.Prefix) || record.Covers(path.Dir(api.ServicesPrefix), d.Prefix) {
 		return fmt.Errorf("the prefix %s belongs to syncagent", d.Prefix)
 	}
+	if err := d.decodeInclude(); err != nil {
+		return err
+	}
 	d.selection, err = filter.New(d.Include, d.Exclude, d.Prefix, d.Dir)
 	if err != nil {
 		return err
+	}
+	if d.Prefix == "/" && !batch.OwnOfImport(d.Prefix, d.Include).Spares(deployrecord.Root) {
+		return fmt.Errorf("include names %s, which belongs to syncagent", batch.OwnPrefix)
 	}
 	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, FollowLinks: d.FollowLinks, FollowsGit: true, Git: checkouts}
 	d.options.MakePrivate, d.options.Keep = d.MakePrivate, d.Mode == writer.KeepMode
@@ -138,11 +158,40 @@ func (d *directory) complete(checkouts *git.Checkouts) (err error) {
 	return err
 }
 
+// decodeInclude refuses an empty list. Commenting out its last pattern would otherwise select, and delete, all below the prefix.
+func (d *directory) decodeInclude() error {
+	if d.RawInclude.IsZero() {
+		return nil
+	}
+	if err := d.RawInclude.Decode(&d.Include); err != nil {
+		return inOneLine(err)
+	}
+	if len(d.Include) == 0 {
+		return fmt.Errorf("line %d: include is empty; add a pattern, or remove the setting to select all below %s", d.RawInclude.Line, d.Prefix)
+	}
+	return nil
+}
+
 func (f *file) prefixes() (all []string) {
 	for _, d := range f.Directories {
 		all = append(all, d.Prefix)
 	}
 	return all
+}
+
+// edited reports whether some of the deployed files differ from their commit, or git cannot tell.
+func (f *file) edited() bool {
+	names := []string{f.name, f.Policy, f.Services}
+	for _, d := range f.Directories {
+		names = append(names, d.Dir)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		if name == "" {
+			return false
+		}
+		edited, err := f.checkouts.Edited(name)
+		return edited || err != nil
+	})
 }
 
 func (d *directory) open() (convert.Dir, error) {

@@ -41,6 +41,9 @@ func runPlan(ctx context.Context, env *cli.Env, args []string) error {
 		return err
 	}
 	out := &planPrinter{env: env}
+	if err := c.records.read(ctx, env); err != nil {
+		return err
+	}
 	if err := c.comparePolicy(ctx, env, policyedit.ApplyOptions{}); err != nil {
 		return err
 	}
@@ -55,6 +58,13 @@ func runPlan(ctx context.Context, env *cli.Env, args []string) error {
 	}
 	if err := c.compareValues(ctx, writer.SessionOf(env, env.Agent()), valuediff.DifferTo(env, out.value)); err != nil {
 		return err
+	}
+	for _, at := range c.records.left.paths {
+		out.print(partValues, map[string]string{"part": partValues, "path": at, "change": "left_behind"}, "left behind "+at)
+	}
+	c.records.printNotes(env)
+	if err := c.records.refusal(c.differs(), false, false); err != nil {
+		c.refusals = slices.Insert(c.refusals, 0, err)
 	}
 	reloads, err := c.findReloads(ctx, env)
 	if err != nil {

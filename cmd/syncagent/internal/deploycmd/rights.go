@@ -26,7 +26,8 @@ type rights struct {
 	write writer.Options
 }
 
-// identities returns the keys of the caller and of the agent's host. A caller without an identity of its own acts as that host.
+// identities returns the keys of the caller and of the agent's host. A caller without an identity of its own acts as that host. Now is
+// nil if the caller may not see the policy, which any identity may.
 func (r rights) identities(ctx context.Context, now *cli.Policy, keyFile string) (caller, host record.PublicKey, err error) {
 	id, err := cli.Ask(ctx, r.env, r.env.Agent().Agent.ID, &apiv1.IDRequest{})
 	if err != nil {
@@ -37,10 +38,25 @@ func (r rights) identities(ctx context.Context, now *cli.Policy, keyFile string)
 		return host, host, err
 	}
 	key, notIdentity := keys.Load(keyFile) // it may be that of a certificate
-	if notIdentity != nil || (keyFile != r.write.Key && !now.All.HasKey(record.KeyOf(key))) {
+	if notIdentity != nil || (keyFile != r.write.Key && (now == nil || !now.All.HasKey(record.KeyOf(key)))) {
 		return host, host, err
 	}
 	return record.KeyOf(key), host, err
+}
+
+// author returns the key that signs the writes of the run, and its name for a rule.
+func (r rights) author(ctx context.Context) (key record.PublicKey, name string, err error) {
+	now, err := r.env.Policy(ctx)
+	if api.CodeOf(err) == api.CodeDenied {
+		now = nil
+	} else if err != nil {
+		return key, "", err
+	}
+	key, _, err = r.identities(ctx, now, cmp.Or(r.write.Key, r.env.Server.Key))
+	if now != nil {
+		name = now.All.AliasOf(key)
+	}
+	return key, cmp.Or(name, "NAME"), err
 }
 
 // policies returns the policy in force and the new one, with the rights at some paths.

@@ -47,7 +47,7 @@ func (d *deploy) write(ctx context.Context, s step) (*writer.Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	versions, err := w.WriteChanges(ctx, s.changes)
+	versions, err := d.recorder.writeWith(ctx, w, s.changes)
 	maps.Copy(d.written, versions)
 	for _, v := range s.directories {
 		d.report.values[v.directory].progress(d.countWritten(v), len(v.Changes))

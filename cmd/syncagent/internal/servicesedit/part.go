@@ -262,6 +262,9 @@ func (p *Plan) Publish(ctx context.Context, env *cli.Env, write writer.Options, 
 	return err
 }
 
+// Sent returns the version of the write that Publish has made or found, and the number of its paths.
+func (p *Plan) Sent() (version string, paths int) { return p.sent.version, len(p.sent.paths) }
+
 // Await returns when the hosts run the file. Without Publish, that is the one which NewPlan has found in the store.
 func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) error {
 	if p.sent != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,6 +44,10 @@ type Writer struct {
 	Written int                        // changes sent
 	OnWrite func(*apiv1.WriteResponse) // called after every write; may be nil
 	DryRun  bool                       // Change prints the change instead of adding it
+
+	// Attach returns a few more operations for a write of so many paths, unless that write is a large value. They do not count as
+	// changes, and Await does not wait for them. It may be nil.
+	Attach func(paths int, last bool) ([]*apiv1.Op, error)
 
 	// MayBeAlone says that the command only looks at what an earlier one has stored. Unless it writes, --wait connected then only warns
 	// if all other readers are off.
@@ -124,7 +129,15 @@ func (w *Writer) send(ctx context.Context, ops []*apiv1.Op, content io.Reader, c
 	}
 	ctx, cancel := limited(ctx)
 	defer cancel()
-	r, err := w.agent.WritePart(ctx, ops, content, complete)
+	all := ops
+	if w.Attach != nil && content == nil {
+		attached, err := w.Attach(len(ops), complete)
+		if err != nil {
+			return nil, err
+		}
+		all = slices.Concat(ops, attached)
+	}
+	r, err := w.agent.WritePart(ctx, all, content, complete)
 	if err == nil {
 		w.wrote(r, ops)
 	}
