@@ -26,9 +26,9 @@ func Plan(env *cli.Env) *cobra.Command {
 		Short:      "Show how the fleet differs from a repository",
 		Long: `Compare the policy, the services file and the directories that FILE names with the fleet, and name
 the hosts that would reload. Change nothing, and print no private value. The exit code is 10 if
-anything differs. FILE is YAML, and each of its three parts is optional:
+anything differs. FILE is YAML, and each of its settings is optional:
 
-  {policy: policy.txt, services: services.yaml, directories: [{dir: conf, prefix: /conf}]}`,
+  {name: web, policy: policy.txt, services: services.yaml, directories: [{dir: conf, prefix: /conf}]}`,
 		Example:     `  syncagent plan deploy.yaml`,
 		Annotations: cli.Manual("git.md"),
 		RunE:        cli.Run(env, runPlan),
