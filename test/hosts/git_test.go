@@ -30,6 +30,7 @@ func TestGit(t *testing.T) {
 		example{begins: "admin$ syncagent apply", then: serves("bonjour") + equal + "admin: syncagent acl can web3 read /reports"},
 		example{begins: "admin$ sed -i 's/listen/lissten/'", then: serves("bonjour")},
 		example{begins: "sed -i 's/lissten/listen/'", on: "admin", then: equal},
+		example{begins: "syncagent get /syncagent/deploys", on: "admin"},
 		example{begins: "syncagent services edit", on: "admin", with: withEditor("sed -i 's/hold: 2s/hold: 3s/'")},
 		example{begins: "admin$ syncagent plan", then: "admin: syncagent apply infra/deploy.yaml --key-file deploy.key || test $? = 6"},
 		example{begins: "syncagent apply infra/deploy.yaml --key-file deploy.key --overwrite", on: "admin", then: equal},

@@ -265,7 +265,8 @@ func (d *deploy) putPolicy(ctx context.Context, sign func(context.Context, *cli.
 		if d.policy.Signed() {
 			line.State, line.Written = partly, true
 		}
-		return cmp.Or(err, d.recordPolicy(ctx))
+		_ = d.recordPolicy(ctx) // the step may have signed before it failed, and its error matters more
+		return err
 	}
 	line.wrote()
 	if err := d.recordPolicy(ctx); err != nil {
