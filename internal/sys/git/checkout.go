@@ -29,12 +29,13 @@ type Checkout struct {
 	config    *config.Config
 	format    config.ObjectFormat
 
-	head    func() (Commit, error)
-	index   func() (entries, error)
-	indexed time.Time // when the index was written; set by reading it
-	stores  func() []*filesystem.ObjectStorage
-	ignores map[string]*gitignore.Scope // by directory below top
-	trees   map[plumbing.Hash][]treeEntry
+	userConfig func() *config.Config
+	head       func() (Commit, error)
+	index      func() (entries, error)
+	indexed    time.Time // when the index was written; set by reading it
+	stores     func() []*filesystem.ObjectStorage
+	ignores    map[string]*gitignore.Scope // by directory below top
+	trees      map[plumbing.Hash][]treeEntry
 }
 
 // Find returns the nearest checkout that has a file or directory, and its name there, such as "infra/deploy.yaml" or ".". It follows
@@ -112,6 +113,7 @@ func open(top string) *Checkout {
 	if in.config.Section("extensions").Option("objectFormat") == string(config.SHA256) {
 		in.format = config.SHA256
 	}
+	in.userConfig = sync.OnceValue(readUserConfig)
 	in.head = sync.OnceValues(in.readHead)
 	in.index = sync.OnceValues(in.readIndex)
 	in.stores = sync.OnceValue(in.openStores)

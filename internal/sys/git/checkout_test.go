@@ -33,6 +33,13 @@ func shell(t *testing.T, dir, script string) string {
 	return strings.TrimSpace(string(out))
 }
 
+// slow skips a test that runs git many times.
+func slow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+}
+
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -1,7 +1,6 @@
 package git
 
 import (
-	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -122,9 +121,6 @@ func (in *Checkout) isBlob(id plumbing.Hash, content []byte) bool {
 	sum, err := plumbing.FromObjectFormat(in.format).Compute(plumbing.BlobObject, content)
 	return err == nil && sum.Equal(id)
 }
-
-// withoutCR returns a text with the line ends that git stores.
-func withoutCR(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
 
 // hasNewFile reports whether there is a file at or below a name that git neither tracks nor ignores.
 func (in *Checkout) hasNewFile(name string, tracked entries) (found bool, err error) {

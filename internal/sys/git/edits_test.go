@@ -3,6 +3,7 @@ package git
 import "testing"
 
 func TestEdited(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	base := t.TempDir()
 	shell(t, base, `make sub; save sub; make repo; echo '*.log' >repo/.gitignore; ln -s page repo/d/link; git -C repo submodule -q add ../sub d/sub; save repo`)

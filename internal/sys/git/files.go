@@ -1,7 +1,6 @@
 package git
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-
-	"github.com/go-git/go-git/v6/plumbing/format/config"
 )
 
 const (
@@ -74,18 +71,4 @@ func from(dir, name string) string {
 		dir = resolved
 	}
 	return filepath.Join(dir, name)
-}
-
-// readConfig adds the settings of a file, and of those that it includes without a condition. It takes what it can read.
-func readConfig(into *config.Config, name string, depth int) {
-	text, err := readRegular(name)
-	if err != nil || depth > maxNesting {
-		return
-	}
-	_ = config.NewDecoder(bytes.NewReader(text)).Decode(into) // the settings before a bad line stay
-	included := into.Section("include").OptionAll("path")
-	into.RemoveSection("include")
-	for _, other := range included {
-		readConfig(into, from(filepath.Dir(name), other), depth+1)
-	}
 }

@@ -142,5 +142,5 @@ func placeOf(address string) string {
 		host, path, _ = strings.Cut(address[at+1:], ":")
 	}
 	path = strings.TrimSuffix(strings.TrimRight(path, "/"), ".git")
-	return strings.ToLower(host) + "/" + strings.Trim(path, "/")
+	return strings.TrimSuffix(strings.ToLower(host)+"/"+strings.Trim(path, "/"), "/")
 }

@@ -16,6 +16,7 @@ func ids(text string) (all []ID) {
 }
 
 func TestHistoryAgreesWithGit(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	shell(t, dir, `
@@ -103,7 +104,7 @@ func TestPlaceOf(t *testing.T) {
 		"https://ci:token@Example.com/team/infra.git/?key=1": "example.com/team/infra",
 		"ssh://git@example.com:2222/team/infra.git":          "example.com/team/infra",
 		"git@example.com:team/infra.git":                     "example.com/team/infra",
-		"https://ci:to%ken@example.com/team/infra":           "example.com/team/infra/",
+		"https://ci:to%ken@example.com/team/infra":           "example.com/team/infra",
 		"file:///srv/infra.git":                              "/srv/infra",
 		"/srv/infra/.git":                                    "/srv/infra",
 	} {

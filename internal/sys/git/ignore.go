@@ -2,13 +2,13 @@ package git
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/go-git/go-git/v6/plumbing/format/config"
 	"github.com/go-git/go-git/v6/plumbing/format/gitignore"
 )
+
+const byteOrderMark = "\ufeff"
 
 // matchesIgnore reports whether the ignore files match a name, or a directory above it. Git ignores it only if it is untracked, too.
 func (in *Checkout) matchesIgnore(name string, isDir bool) bool {
@@ -23,7 +23,8 @@ func (in *Checkout) scope(dir string) *gitignore.Scope {
 	}
 	file := filepath.Join(in.top, dir, gitignore.IgnoreFile)
 	if dir == "." {
-		s = gitignore.NewScope(readPatterns(nil, in.excludesFile(), filepath.Join(in.commonDir, "info", "exclude"), file))
+		users := from(in.top, cmp.Or(in.setting("excludesFile"), filepath.Join(userDir(), "ignore")))
+		s = gitignore.NewScope(readPatterns(nil, users, filepath.Join(in.commonDir, "info", "exclude"), file))
 	} else {
 		parts := strings.Split(dir, "/")
 		own := func() ([]gitignore.Pattern, error) { return readPatterns(parts, file), nil }
@@ -37,7 +38,7 @@ func (in *Checkout) scope(dir string) *gitignore.Scope {
 func readPatterns(dir []string, files ...string) (patterns []gitignore.Pattern) {
 	for _, name := range files {
 		text, _ := readRegular(name)
-		for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
+		for line := range strings.Lines(strings.TrimPrefix(string(text), byteOrderMark)) {
 			line = strings.TrimRight(line, "\r\n")
 			if strings.TrimSpace(line) != "" && line[0] != '#' {
 				patterns = append(patterns, gitignore.ParsePattern(line, dir))
@@ -45,21 +46,4 @@ func readPatterns(dir []string, files ...string) (patterns []gitignore.Pattern) 
 		}
 	}
 	return patterns
-}
-
-// excludesFile returns the name of the user's own ignore file, which applies to all repositories.
-func (in *Checkout) excludesFile() string {
-	home := os.Getenv("HOME")
-	xdg := filepath.Join(cmp.Or(os.Getenv("XDG_CONFIG_HOME"), home+"/.config"), "git")
-	files := []string{filepath.Join(xdg, "config"), home + "/.gitconfig"}
-	if name, set := os.LookupEnv("GIT_CONFIG_GLOBAL"); set {
-		files = []string{name}
-	}
-	user := config.New()
-	readConfig(user, cmp.Or(os.Getenv("GIT_CONFIG_SYSTEM"), "/etc/gitconfig"), 0)
-	for _, name := range files {
-		readConfig(user, name, 0)
-	}
-	setting := func(c *config.Config) string { return c.Section("core").Option("excludesFile") }
-	return from(in.top, cmp.Or(setting(in.config), setting(user), filepath.Join(xdg, "ignore")))
 }

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	maxObjectBytes = 64 << 20 // of a commit or a tree
+	maxObjectBytes = 64 << 20 // of a commit, a tree, or a file whose line ends are compared
 	cacheBytes     = 8 << 20  // of the objects that stay in memory, as the bases of deltas
 )
 
@@ -75,7 +75,7 @@ func (d objectDir) Open(name string) (billy.File, error) {
 	return f, nil
 }
 
-// object returns the content of a commit or a tree.
+// object returns the content of a commit, a tree or a file.
 func (in *Checkout) object(kind plumbing.ObjectType, id plumbing.Hash) ([]byte, error) {
 	for _, store := range in.stores() {
 		content, err := readObject(store, kind, id)

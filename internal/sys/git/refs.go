@@ -32,6 +32,9 @@ func (in *Checkout) resolveHead() (ID, error) {
 
 // readRef returns the value of a ref as its own file would have it, or "" if there is no such ref.
 func (in *Checkout) readRef(dir, name string) (string, error) {
+	if in.config.Section("extensions").Option("refStorage") == "reftable" {
+		return in.readReftables(dir, name)
+	}
 	text, err := readRegular(filepath.Join(dir, name))
 	if !isAbsent(err) && !errors.Is(err, errNotRegular) {
 		return strings.TrimSpace(string(text)), err

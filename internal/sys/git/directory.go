@@ -1,0 +1,64 @@
+package git
+
+import (
+	"iter"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/go-git/go-git/v6/plumbing/filemode"
+)
+
+// Directory is a directory of a checkout. The names of its methods are relative to it. It does not look into submodules.
+type Directory struct {
+	in      *Checkout
+	name    string // in the repository
+	tracked entries
+}
+
+// File is what git tracks under one name.
+type File struct {
+	Name    string
+	IsDir   bool // it stands for files that this repository cannot list: a submodule, or a tree that a partial clone lacks
+	Omitted bool // a sparse checkout has left it out of the working tree
+}
+
+// Directory returns what git knows of a directory, or nil if that is in no checkout. It fails if the index cannot be read, unless git
+// ignores the whole directory.
+func (c *Checkouts) Directory(name string) (*Directory, error) {
+	in, name := c.Find(name)
+	if in == nil {
+		return nil, nil
+	}
+	all, err := in.index()
+	if err != nil && !in.matchesIgnore(name, true) {
+		return nil, err
+	}
+	return &Directory{in, name, all}, nil
+}
+
+// Files yields the tracked files at any depth, sorted by name.
+func (d *Directory) Files() iter.Seq[File] {
+	return func(yield func(File) bool) {
+		for _, e := range d.tracked.within(d.name) {
+			f := File{Name: strings.TrimPrefix(e.Name, d.name+"/"), IsDir: e.Mode == filemode.Submodule || e.Mode == filemode.Dir}
+			if e.SkipWorktree {
+				_, err := os.Lstat(filepath.Join(d.in.top, e.Name))
+				f.Omitted = isAbsent(err)
+			}
+			if e.Name != d.name && !yield(f) {
+				return
+			}
+		}
+	}
+}
+
+// Tracks reports whether git tracks a file or a submodule at or below a name.
+func (d *Directory) Tracks(name string) bool {
+	return len(d.tracked.within(filepath.Join(d.name, name))) > 0
+}
+
+// Ignores reports whether git ignores a file, a link, or everything in a directory.
+func (d *Directory) Ignores(name string, isDir bool) bool {
+	return !d.Tracks(name) && d.in.matchesIgnore(filepath.Join(d.name, name), isDir)
+}
