@@ -41,12 +41,19 @@ type Value struct {
 	Shelter Shelter
 	OnDisk  string // the name of the file that has the value, or the list of values; empty: a pipe, or a member of an archive
 
-	Exported bool // `syncagent export` is known to have written the file, so it is meant as it is
+	Exported  bool // `syncagent export` is known to have written the file, so it is meant as it is
+	Encrypted bool // the file has the ciphertext of git-crypt
 
 	// These are for the values of a file that is converted, such as an env file.
 	Recorded    bool            // the input records the mode of the value, or that it has none, so the mode of the file says nothing
 	FromPrivate filemode.Closed // who cannot read the file; 0: it is public
 	Hidden      bool            // the file lies in a private directory, so a diff does not show the value
+}
+
+// IsPlace reports whether v is no file, but says where the input differs from what it stands for. Its name may be that of a directory,
+// so the patterns need not select it.
+func (v *Value) IsPlace() bool {
+	return slices.ContainsFunc([]error{ErrEmptyDir, ErrSubmodule, ErrSparse, ErrIgnored}, func(why error) bool { return errors.Is(v.LeftOut, why) })
 }
 
 // format is one that Read knows.

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"syncagent/internal/filter"
+	"syncagent/internal/sys/git"
 	"syncagent/internal/sys/ioerr"
 )
 
@@ -18,15 +19,18 @@ type Dir struct {
 	tree
 	name   string
 	within *filter.Filter
+
+	git      *git.Checkouts // nil: git is not asked
+	asCommit bool
 }
 
 // OpenDir opens a directory. With follow, its symbolic links are followed, wherever they lead.
 func OpenDir(name string, follow bool) (Dir, error) {
 	if follow {
-		return Dir{followed(name), name, &filter.Filter{}}, nil
+		return Dir{tree: followed(name), name: name, within: &filter.Filter{}}, nil
 	}
 	root, err := os.OpenRoot(name)
-	return Dir{root, name, &filter.Filter{}}, err
+	return Dir{tree: root, name: name, within: &filter.Filter{}}, err
 }
 
 // Within returns the part of the directory that a filter selects. The rest is not opened.
@@ -117,6 +121,7 @@ func (d Dir) File(name string, fn func(*Value) error) error {
 	}
 	defer f.Close() //nolint:errcheck // read only
 	v := &Value{Name: name, File: FileMode(info.Mode()), Content: f, OnDisk: d.name + "/" + name}
+	v.Encrypted = IsEncrypted(io.NewSectionReader(f, 0, info.Size()))
 	v.setExpiry(recordedExpiry(f))
 	return fn(v)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"io"
 	"io/fs"
 	"os"
@@ -17,14 +16,15 @@ import (
 	"syncagent/internal/text/lazyregexp"
 )
 
-// An archive or a checkout of a git repository can be incomplete in two ways: a submodule has no files, or a file holds a Git LFS
-// pointer instead of its content. Only file contents tell that here, so git need not be installed.
+// An archive or a checkout of a git repository can be incomplete: a submodule has no files, or a file holds a Git LFS pointer or
+// the ciphertext of git-crypt instead of its content. Only file contents tell that here, so it also works without the repository.
 
 // The reasons why such a path is left out.
 var (
 	ErrSubmodule = errors.New("a git submodule without its files; use a checkout in which you have run " +
 		"`git submodule update --init --recursive`, or remove the entry from .gitmodules if you do not need the files")
 	ErrLFSPointer = errors.New("a Git LFS pointer in place of the file; use a checkout in which you have run `git lfs pull`")
+	ErrEncrypted  = errors.New("the ciphertext of git-crypt in place of the file; use a checkout in which you have run `git-crypt unlock`")
 )
 
 // ErrAbsentSubmodule is ErrSubmodule without the empty directory that git makes for one. Its .gitmodules may be outdated or part of
@@ -44,6 +44,16 @@ var lfsKeys = lazyregexp.New(`^` + lfsOtherKeys + `oid sha256:[0-9a-f]{64}\n` + 
 func IsLFSPointer(content []byte) bool {
 	keys, found := bytes.CutPrefix(content, []byte(lfsVersion))
 	return found && len(content) < lfsLimit && lfsKeys().Match(keys)
+}
+
+// gitCryptMagic begins every file that git-crypt has encrypted.
+const gitCryptMagic = "\x00GITCRYPT\x00"
+
+// IsEncrypted reports whether a content begins like the ciphertext of git-crypt.
+func IsEncrypted(content io.Reader) bool {
+	head := make([]byte, len(gitCryptMagic))
+	_, err := io.ReadFull(content, head)
+	return err == nil && string(head) == gitCryptMagic
 }
 
 // gitModules is the file that lists the submodules below its directory.
@@ -117,7 +127,7 @@ func (d Dir) missingSubmodules(dir *walked, entries []fs.DirEntry) (names []stri
 			names = append(names, path.Join(dir.name, name))
 		}
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == gitModules }) {
+	if hasEntry(entries, gitModules) {
 		names = append(names, readSubmodules(d, dir.name)...)
 	}
 	slices.Sort(names)
@@ -142,60 +152,4 @@ func (d Dir) hasFiles(name string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return filter.LeftOut(e.Name()) == "" && (!e.IsDir() || d.hasFiles(path.Join(name, e.Name())))
 	})
-}
-
-// archivedSubmodules finds the submodules without files in an archive. Its .gitmodules may come before or after their files.
-type archivedSubmodules struct {
-	listed []string
-	seed   maphash.Seed
-	filled map[uint64]bool // the directories seen, by the hash of their names; true if one contains a file, as in Dir.hasFiles
-}
-
-func newArchivedSubmodules() *archivedSubmodules {
-	return &archivedSubmodules{seed: maphash.MakeSeed(), filled: map[uint64]bool{}}
-}
-
-// addDir notes a directory of the archive.
-func (a *archivedSubmodules) addDir(name string) {
-	if !a.hasFiles(name) {
-		a.filled[maphash.String(a.seed, name)] = false
-	}
-}
-
-// add notes any other member of the archive. Its content can still be read afterwards.
-func (a *archivedSubmodules) add(v *Value) error {
-	if strings.Contains("/"+v.Name, "/.git/") || filter.LeftOut(path.Base(v.Name)) != "" {
-		return nil
-	}
-	dir := path.Dir(v.Name)
-	if v.LeftOut != nil { // a link in place of a submodule is reported once, as a link
-		dir = v.Name
-	}
-	for ; !a.hasFiles(dir); dir = path.Dir(dir) {
-		a.filled[maphash.String(a.seed, dir)] = true
-	}
-	if path.Base(v.Name) != gitModules || v.Content == nil {
-		return nil
-	}
-	content, err := io.ReadAll(io.LimitReader(v.Content, maxGitModules))
-	v.Content = io.MultiReader(bytes.NewReader(content), v.Content)
-	a.listed = append(a.listed, submodulesIn(path.Dir(v.Name), content)...)
-	return err
-}
-
-func (a *archivedSubmodules) hasFiles(dir string) bool { return a.filled[maphash.String(a.seed, dir)] }
-
-// report calls fn for each submodule without files. Call it at the end of the input.
-func (a *archivedSubmodules) report(fn func(*Value) error) error {
-	slices.Sort(a.listed)
-	for _, name := range slices.DeleteFunc(slices.Compact(a.listed), a.hasFiles) {
-		why := ErrAbsentSubmodule
-		if _, exists := a.filled[maphash.String(a.seed, name)]; exists {
-			why = ErrSubmodule
-		}
-		if err := fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: why}); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -35,14 +35,14 @@ func isTar(s *start) bool {
 // readTar reads one archive or several that were concatenated. It reads to the end of the input, to see whether that is
 // complete.
 func readTar(in *bufio.Reader, fn func(*Value) error) error {
-	submodules := newArchivedSubmodules()
+	seen := newArchivedDirs()
 	for {
-		if err := readArchive(in, submodules, fn); err != nil {
+		if err := readArchive(in, seen, fn); err != nil {
 			return err
 		}
 		err := skipPadding(in)
 		if errors.Is(err, io.EOF) {
-			return submodules.report(fn)
+			return seen.report(fn)
 		}
 		if err != nil {
 			return at("tar", err)
@@ -70,7 +70,7 @@ func skipPadding(in *bufio.Reader) error {
 	return fmt.Errorf("more than %d MiB of zeros follow the end of the archive", maxPadding>>20)
 }
 
-func readArchive(in io.Reader, submodules *archivedSubmodules, fn func(*Value) error) error {
+func readArchive(in io.Reader, seen *archivedDirs, fn func(*Value) error) error {
 	read := &position{in: in}
 	t := tar.NewReader(read)
 	dirs := map[string]fs.FileMode{} // those that shut somebody out; they come before their files
@@ -89,7 +89,7 @@ func readArchive(in io.Reader, submodules *archivedSubmodules, fn func(*Value) e
 		}
 		if h.Typeflag == tar.TypeDir || h.Typeflag == 'D' {
 			name := path.Join(".", path.Clean("/"+h.Name))
-			submodules.addDir(name)
+			seen.addDir(name)
 			if h.Mode&0o011 != 0o011 {
 				dirs[name] = h.FileInfo().Mode() | fs.ModeDir
 			}
@@ -97,7 +97,7 @@ func readArchive(in io.Reader, submodules *archivedSubmodules, fn func(*Value) e
 		if v := member(t, h); v != nil {
 			v.Shelter = shelterOf(v.Name, func(dir string) fs.FileMode { return cmp.Or(dirs[dir], 0o755) })
 			v.Exported = v.Shelter.Export || slices.Contains([]string{NoMode, chosenMode, exported}, h.PAXRecords["comment"])
-			if err := submodules.add(v); err != nil {
+			if err := seen.add(v); err != nil {
 				return err
 			}
 			if err := fn(v); err != nil {
@@ -158,6 +158,8 @@ func member(t *tar.Reader, h *tar.Header) *Value {
 	}
 	content := bufio.NewReader(t)
 	v.Content = part{content}
+	head, _ := content.Peek(len(gitCryptMagic)) // reading the content reports an error
+	v.Encrypted = string(head) == gitCryptMagic
 	if strings.HasPrefix(path.Base(v.Name), "._") {
 		if magic, _ := content.Peek(4); string(magic) == "\x00\x05\x16\x07" {
 			v.Remark = "files ._NAME, in which tar on a Mac keeps attributes of files"

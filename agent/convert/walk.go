@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"syncagent/agent/api"
+	"syncagent/internal/sys/git"
 	"syncagent/internal/sys/ioerr"
 )
 
@@ -26,18 +27,20 @@ func (e UnlistedError) Unwrap() error { return e.error }
 // walked is a directory on the way of a walk.
 type walked struct {
 	name   string
-	parent *walked     // nil at the top
-	isLink bool        // its name is a symbolic link
-	linked bool        // the way to it has a symbolic link
-	info   fs.FileInfo // set when it is read
+	parent *walked       // nil at the top
+	isLink bool          // its name is a symbolic link
+	linked bool          // the way to it has a symbolic link
+	info   fs.FileInfo   // set when it is read
+	part   *checkoutPart // nil: git has nothing to say about it
 }
 
 // walk calls fn for every selected regular file below a directory, depth first, names ascending, and with an error for everything that
-// is neither file nor directory, cannot be read, or is a git submodule without its files. That need not be selected itself, since
+// is neither file nor directory, cannot be read, or is a place (see Value.IsPlace). That need not be selected itself, since
 // selected files may lie behind it.
 func (d Dir) walk(fn func(name string, err error) error) error {
 	dirs := []*walked{{name: "."}}
 	nestedLinks := 0
+	places := onceEach(fn)
 	for len(dirs) > 0 {
 		dir := dirs[len(dirs)-1]
 		dirs = dirs[:len(dirs)-1]
@@ -51,16 +54,14 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			}
 			continue
 		}
-		for _, name := range d.missingSubmodules(dir, entries) {
-			if name == "." {
-				return api.Errorf("held", "the directory is %v", ErrSubmodule)
-			}
-			if d.within.SkipsDir(name) {
-				continue
-			}
-			if err := fn(name, d.whyMissing(name)); err != nil {
-				return err
-			}
+		if dir.beginsPart(entries) {
+			dir.part, err = d.partAt(dir.name)
+		}
+		if err == nil {
+			err = d.reportLacking(dir, entries, places)
+		}
+		if err != nil {
+			return err
 		}
 		var below []*walked
 		for _, e := range entries {
@@ -73,12 +74,21 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			if isLink && dir.linked && kind.IsDir() {
 				nestedLinks++
 			}
+			ignored := ""
+			if file := (git.File{Name: name, IsDir: kind.IsDir()}); (isLink || !file.IsDir) && selects(d.within, file) {
+				ignored = dir.part.ignoredAt(d.within, file)
+			}
 			switch {
+			case ignored != "":
+				if err := places(ignored, ErrIgnored); err != nil {
+					return err
+				}
+				continue
 			case nestedLinks > maxNestedLinks:
 				return errorf("its links to directories lead to more than %d further ones, such as %q", maxNestedLinks, name).
 					WithHint("leave out the directories that link to each other with --exclude")
 			case err == nil && kind.IsDir():
-				below = append(below, &walked{name: name, parent: dir, isLink: isLink, linked: dir.linked || isLink})
+				below = append(below, &walked{name: name, parent: dir, isLink: isLink, linked: dir.linked || isLink, part: dir.part})
 				continue
 			case err == nil && !kind.IsRegular():
 				err = Irregular(kind)
@@ -93,6 +103,45 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 		dirs = append(dirs, below...)
 	}
 	return nil
+}
+
+// reportLacking calls fn for the places where one directory of a walk shows that files may be missing.
+func (d Dir) reportLacking(dir *walked, entries []fs.DirEntry, fn func(name string, why error) error) error {
+	if dir.part != nil && dir.part.top == dir.name {
+		for _, name := range dir.part.sparse {
+			if err := fn(name, ErrSparse); err != nil {
+				return err
+			}
+		}
+	}
+	for _, name := range d.missingSubmodules(dir, entries) {
+		if name == "." {
+			return api.Errorf("held", "the directory is %v", ErrSubmodule)
+		}
+		if d.within.SkipsDir(name) {
+			continue
+		}
+		if err := fn(name, d.whyMissing(name)); err != nil {
+			return err
+		}
+	}
+	hasContent := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !isLitter(e.Name()) })
+	if hasContent || dir.parent == nil || dir.part.isLeftover(dir.name) {
+		return nil
+	}
+	return fn(dir.name, ErrEmptyDir)
+}
+
+// onceEach returns fn, but passes on only the first reason for each name.
+func onceEach(fn func(name string, why error) error) func(string, error) error {
+	seen := map[string]bool{}
+	return func(name string, why error) error {
+		if seen[name] {
+			return nil
+		}
+		seen[name] = true
+		return fn(name, why)
+	}
 }
 
 // kindOf returns the kind of a file in the directory, or of what a link leads to if the tree follows it.

@@ -17,6 +17,7 @@ import (
 	"syncagent/agent/convert"
 	"syncagent/agent/rollout"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/git"
 	"syncagent/internal/sys/ioerr"
 	"syncagent/internal/text/shell"
 )
@@ -55,6 +56,9 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 		return Changes{}, api.Errorf("file", "read directory %s: %w", dir, ioerr.Reason(err))
 	}
 	defer files.Close() //nolint:errcheck // read only
+	if remove {
+		files = files.InCheckout(&git.Checkouts{})
+	}
 	s.Writer = &collector{}
 	// A preview collects the changes as the real run does, but only warns of the wrong depth.
 	i, err := New(s, prefix, Options{Delete: remove, Yes: o.Yes || o.DryRun, ModeFlags: o.ModeFlags}, dir)

@@ -128,8 +128,8 @@ func (i *Importer) put(ctx context.Context, path string, v *convert.Value) error
 	if err != nil {
 		return i.unreadable(path, v, err)
 	}
-	if isPointer(v, small) {
-		return i.skip(path, v.Name, convert.ErrLFSPointer)
+	if why := i.whyNotTheFile(ctx, path, v, small); why != nil {
+		return i.skip(path, v.Name, why)
 	}
 	i.empty = false
 	i.census.add(path)

@@ -66,7 +66,7 @@ type Importer struct {
 	unseen  map[string]error    // by name, what may hide selected files, and why; only with --delete
 	remarks map[string]remarked // what was left out because nobody misses it
 
-	unfetched batch.Named // of skipped, the missing git submodules and the Git LFS pointers
+	unlike unlikeCommit // of skipped
 
 	largeKeys  map[string]bool // the large values that lookAhead has searched, and whether they have a private key
 	lacksIndex bool            // git should have decided the mode of a file, but its index cannot be read
@@ -177,8 +177,8 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 		return err
 	}
 	i.User.Step()
-	if errors.Is(v.LeftOut, convert.ErrSubmodule) {
-		return i.takeSubmodule(v)
+	if v.IsPlace() {
+		return i.takePlace(v)
 	}
 	if i.mayHide(v) {
 		i.noteUnseen(v)
@@ -260,12 +260,10 @@ func (i *Importer) skip(path, name string, err error) error {
 	}
 	i.report.Skipped++
 	i.skipped = append(i.skipped, path)
-	switch {
-	case errors.Is(err, convert.ErrLink):
+	if errors.Is(err, convert.ErrLink) {
 		i.links++
-	case errors.Is(err, convert.ErrSubmodule), errors.Is(err, convert.ErrLFSPointer):
-		i.unfetched.Add(path)
 	}
+	i.unlike.add(path, err)
 	i.User.LeftOut(name, err)
 	return nil
 }

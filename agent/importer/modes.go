@@ -200,7 +200,7 @@ func (i *Importer) noteMode(v *convert.Value, c *batch.ModeChange) {
 func (i *Importer) printModes() {
 	if i.lacksIndex {
 		i.User.Warn("the git index of %s cannot be read, so the modes come from the disk, and no value loses an x bit or a write bit", i.source)
-		i.User.Hint("syncagent reads no index that is split, sparse or of SHA-256; name the mode of each value that git should have changed")
+		i.User.Hint("make the index readable; if it is damaged, delete it and run `git reset`")
 	}
 	i.modes.PrintNotes(i.User)
 }

@@ -33,9 +33,10 @@ func (i *Importer) noteUnseen(v *convert.Value) {
 // skipUnseen leaves out the places that may hide the files of these paths.
 func (i *Importer) skipUnseen(gone []string) error {
 	for _, path := range gone {
-		for dir := range splits(record.Relative(i.prefix, path)) {
+		for dir := range splits(record.Relative(i.prefix, path) + "/") {
 			reason := i.unseen[dir]
-			if reason == nil {
+			isReplaced := record.Join(i.prefix, dir) == path && !errors.Is(reason, convert.ErrSparse) // the file has become a directory
+			if reason == nil || isReplaced {
 				continue
 			}
 			delete(i.unseen, dir)

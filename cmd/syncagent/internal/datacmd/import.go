@@ -21,6 +21,7 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
+	"syncagent/internal/sys/git"
 	"syncagent/internal/text/shell"
 )
 
@@ -176,6 +177,10 @@ func openImport(env *cli.Env, name string, o *importOptions) (in importer.Input,
 		files, err := convert.OpenDir(name, o.FollowLinks)
 		if err != nil {
 			return in, cli.ReadFailure("directory", name, err)
+		}
+		if o.Delete {
+			o.Git = &git.Checkouts{}
+			files = files.InCheckout(o.Git)
 		}
 		return importer.Directory(files, o.DryRun), nil
 	}

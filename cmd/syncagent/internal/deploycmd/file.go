@@ -199,7 +199,7 @@ func (d *directory) open() (convert.Dir, error) {
 	if err != nil {
 		return files, cli.ReadFailure("directory", d.Dir, err)
 	}
-	return files, nil
+	return files.AsCommit(d.options.Git), nil
 }
 
 // owns reports whether the import of the directory writes or deletes a path.
@@ -245,7 +245,7 @@ func (f *file) checkOwnFiles(d *directory, rivals []*directory) error {
 	}
 	defer files.Close() //nolint:errcheck // read only
 	return files.Within(d.selection).Names(func(v *convert.Value) error {
-		if errors.Is(v.LeftOut, convert.ErrSubmodule) { // no file; the import decides whether it is missed
+		if v.IsPlace() { // the import decides whether it matters
 			return nil
 		}
 		at := record.Join(d.Prefix, v.Name)
