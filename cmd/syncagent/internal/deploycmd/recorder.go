@@ -1,6 +1,7 @@
 package deploycmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -27,9 +28,9 @@ type recorder struct {
 	author string // the peer ID that signs the writes
 	record deployrecord.Record
 
-	idle     bool   // the run changes nothing, and only tells the fleet of a newer commit
-	version  string // of the write that last stored the record; empty: none has
-	outdated bool   // the run has written something since then
+	idle     bool     // the run changes nothing, and only tells the fleet of a newer commit
+	stored   []string // the versions of the writes that have stored the record
+	outdated bool     // the run has written something since the last of them
 }
 
 // paths returns where the record goes.
@@ -56,7 +57,7 @@ func (r *recorder) ops(plain deployrecord.Record) (ops []*apiv1.Op, _ error) {
 		var err error
 		put.Value, err = content.Encode()
 		if err != nil {
-			return nil, api.Errorf(api.CodeBadConfig, "%s: %w", r.path, err).WithHint("use fewer patterns, or split the deploy file")
+			return nil, err
 		}
 		ops = append(ops, batch.PutOps(put)...)
 	}
@@ -65,8 +66,8 @@ func (r *recorder) ops(plain deployrecord.Record) (ops []*apiv1.Op, _ error) {
 
 // expected returns the version that the latest record has unless another run has come in between.
 func (r *recorder) expected() string {
-	if r.version != "" {
-		return r.version
+	if len(r.stored) > 0 {
+		return r.stored[len(r.stored)-1]
 	}
 	return r.entry.GetVersion()
 }
@@ -87,9 +88,14 @@ func (r *recorder) store(ctx context.Context) error {
 		return r.overtaken()
 	}
 	if err == nil {
-		r.version, r.outdated = written.GetVersion(), false
+		r.wasStored(written)
 	}
 	return err
+}
+
+func (r *recorder) wasStored(by *apiv1.WriteResponse) {
+	r.stored = append(r.stored, by.GetVersion())
+	r.outdated = false
 }
 
 func (r *recorder) overtaken() error {
@@ -101,7 +107,8 @@ func (r *recorder) signedPolicy(ctx context.Context, serial uint64) error {
 	if slices.Contains(r.record.Policies, serial) {
 		return nil
 	}
-	r.record.Policies, r.outdated = append(r.record.Policies, serial), true
+	r.record.Policies = append(r.record.Policies, serial)
+	r.outdated = true
 	return r.store(ctx)
 }
 
@@ -113,7 +120,8 @@ func (r *recorder) published(ctx context.Context, services *servicesedit.Plan) e
 }
 
 func (r *recorder) add(part, version string, paths int) {
-	r.record.Writes, r.outdated = append(r.record.Writes, deployrecord.Write{Part: part, Version: version, Paths: paths}), true
+	r.record.Writes = append(r.record.Writes, deployrecord.Write{Part: part, Version: version, Paths: paths})
+	r.outdated = true
 }
 
 // writeWith writes changes of values together with the record. It returns their versions by path, also after an error. A large value
@@ -136,15 +144,14 @@ func (r *recorder) writeWith(ctx context.Context, w *writer.Writer, changes []im
 	w.OnWrite = func(written *apiv1.WriteResponse) {
 		r.add(partValues, written.GetVersion(), int(written.GetPaths())-attached)
 		if attached > 0 {
-			r.version, r.outdated, attached = written.GetVersion(), false, 0
+			r.wasStored(written)
+			attached = 0
 		}
 	}
 	versions, err := w.WriteChanges(ctx, changes)
 	r.record.ValuesFollow = false
 	if r.outdated {
-		if failed := r.store(ctx); err == nil {
-			err = failed
-		}
+		err = cmp.Or(err, r.store(ctx))
 	}
 	return versions, err
 }
@@ -183,10 +190,11 @@ func (r *recorder) verify(ctx context.Context) error {
 		return err
 	}
 	for _, e := range history.GetEntries() {
-		if writeOf(e.GetVersion()).Compare(writeOf(r.entry.GetVersion())) <= 0 {
+		write := writeOf(e.GetVersion())
+		if write.Compare(r.seen) <= 0 {
 			break
 		}
-		if writeOf(e.GetVersion()) == writeOf(r.version) {
+		if slices.ContainsFunc(r.stored, func(own string) bool { return writeOf(own) == write }) {
 			continue
 		}
 		question := &apiv1.HistoryRequest{Path: e.GetPath(), Version: e.GetVersion(), Values: true}
@@ -202,7 +210,7 @@ func (r *recorder) verify(ctx context.Context) error {
 	return nil
 }
 
-// agrees reports whether an entry has a record of this run, of a successor, or of the same files.
+// agrees reports whether an entry has the record of a successor of this run, or of the same files.
 func (r *recorder) agrees(e *apiv1.Entry) bool {
 	other, err := deployrecord.Decode(e.GetValue())
 	same := other.Commit != "" && other.Commit == r.record.Commit && !other.Edited && !r.record.Edited

@@ -28,9 +28,6 @@ func (d *deploy) prepareRecord(ctx context.Context, may rights, signer *client.C
 		return err
 	}
 	next := &recorder{records: r, env: d.env, signer: signer, author: author.String(), idle: idle, record: d.newRecord()}
-	if _, err := next.ops(next.record); err != nil {
-		return err
-	}
 	err = may.checkWrite(ctx, next.paths(), d.policyDiffers())
 	switch {
 	case api.CodeOf(err) == api.CodeDenied && idle:
@@ -82,7 +79,7 @@ func (d *deploy) recordPolicy(ctx context.Context) error {
 		return nil
 	}
 	if r := d.records; r.denied != nil {
-		deadline := time.Now().Add(arrivalTime)
+		deadline := time.Now().Add(min(d.env.Patience(arrivalTime), arrivalTime))
 		err := r.read(ctx, d.env)
 		for api.CodeOf(err) == api.CodeNotArrived && time.Now().Before(deadline) && pause.For(ctx, arrivalPoll) {
 			err = r.read(ctx, d.env)

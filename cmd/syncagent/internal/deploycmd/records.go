@@ -30,6 +30,7 @@ type records struct {
 
 	latest  deployrecord.Stored // zero: the name has no valid record, or denied is set
 	entry   *apiv1.Entry        // of the path of latest, valid or not; nil: it has no value
+	seen    record.Version      // the last write of that path before this run
 	denied  error               // why the caller cannot read the records
 	invalid error               // why entry is no record
 	left    leftBehind
@@ -52,6 +53,9 @@ func newRecords(f *file) (*records, error) {
 			return nil, err
 		}
 		r.checkout.Selects = append(r.checkout.Selects, s)
+	}
+	if err := deployrecord.CheckSelects(r.checkout.Selects); err != nil {
+		return nil, api.Errorf(api.CodeBadConfig, "%s: %w", f.name, err).WithHint("use fewer patterns, or split the deploy file")
 	}
 	if r.in == nil {
 		return r, nil
@@ -97,9 +101,13 @@ func (r *records) read(ctx context.Context, env *cli.Env) (err error) {
 		r.denied = err
 		return nil
 	}
-	if err != nil || r.entry == nil {
+	if err != nil {
 		return err
 	}
+	if r.entry == nil {
+		return r.readDeleted(ctx, env)
+	}
+	r.seen = writeOf(r.entry.GetVersion())
 	r.latest, r.invalid = storedOf(r.entry)
 	if r.relation() == deployrecord.Beside || r.relation() == deployrecord.Foreign {
 		r.readDeployed()
@@ -108,6 +116,18 @@ func (r *records) read(ctx context.Context, env *cli.Env) (err error) {
 		return nil
 	}
 	r.left, err = r.findLeft(ctx, env)
+	return err
+}
+
+// readDeleted sets seen for a latest record that has no value. Its history may still have versions.
+func (r *records) readDeleted(ctx context.Context, env *cli.Env) error {
+	history, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: r.name.Latest(), Limit: 1})
+	for _, e := range history.GetEntries() {
+		r.seen = writeOf(e.GetVersion())
+	}
+	if api.CodeOf(err) == api.CodeNotFound {
+		return nil
+	}
 	return err
 }
 
@@ -127,7 +147,8 @@ const catchUpTime = 3 * time.Second
 // catchUp has the agent fetch the records that connected hosts have. It ignores failures: a host that does not answer must not stop a
 // run that does not need it.
 func (r *records) catchUp(ctx context.Context, env *cli.Env) {
-	question := &apiv1.WaitRequest{CatchUp: r.name.Prefix(), Connected: true, Timeout: durationpb.New(catchUpTime)}
+	timeout := min(env.Patience(catchUpTime), catchUpTime)
+	question := &apiv1.WaitRequest{CatchUp: r.name.Prefix(), Connected: true, Timeout: durationpb.New(timeout)}
 	_, _ = cli.Ask(ctx, env, env.Agent().KV.Wait, question)
 }
 

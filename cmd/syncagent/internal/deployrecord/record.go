@@ -14,10 +14,11 @@ import (
 // format is the number of this format. A new field does not change it, because readers skip fields that they do not know.
 const format = 1
 
-// Limits of a record. It also has to fit into a small value, so that it can be part of the write of its values.
+// Limits of a record. With those of its Lineage, they make it a small value, which can be part of the write of its values.
 const (
 	MaxMessage = 1000 // bytes
 	maxWrites  = 500
+	maxSelects = 120 << 10 // bytes
 )
 
 // Record describes one run of apply. It has no content of any value.
@@ -56,13 +57,16 @@ func (r Record) Encode() ([]byte, error) {
 		r.Writes = r.Writes[:maxWrites]
 	}
 	value, err := json.Marshal(r, jsontext.WithIndent(" "))
-	if err != nil {
-		return nil, err
+	return append(value, '\n'), err
+}
+
+// CheckSelects returns an error unless a record can hold the selections of a deploy file.
+func CheckSelects(all []Selection) error {
+	value, err := Record{Selects: all}.Encode()
+	if err == nil && len(value) > maxSelects {
+		return fmt.Errorf("its prefixes and patterns take %d bytes in a record, the limit is %d", len(value), maxSelects)
 	}
-	if len(value) >= record.MaxInlineValue {
-		return nil, fmt.Errorf("its record would have %d bytes, the limit is %d", len(value), record.MaxInlineValue)
-	}
-	return append(value, '\n'), nil
+	return err
 }
 
 // Stored is a record with the facts that the store vouches for.

@@ -68,9 +68,23 @@ func TestEncodeKeepsLimits(t *testing.T) {
 	if err != nil || len(r.Message) > MaxMessage || len(r.Writes) != maxWrites || r.WritesOmitted != 3 {
 		t.Errorf("%d bytes of message, %d and %d writes: %v", len(r.Message), len(r.Writes), r.WritesOmitted, err)
 	}
-	huge := Selection{Prefix: "/a", Include: slices.Repeat([]string{"/some/pattern"}, 20000)}
-	if _, err := (Record{Selects: []Selection{huge}}).Encode(); err == nil {
-		t.Error("no error for a record that fits into no write")
+}
+
+func TestLargestRecordIsSmallValue(t *testing.T) {
+	patterns := func(bytes int) []Selection {
+		return []Selection{{Prefix: "/a", Include: []string{strings.Repeat("x", bytes)}}}
+	}
+	if CheckSelects(patterns(maxSelects-200)) != nil || CheckSelects(patterns(maxSelects)) == nil {
+		t.Error("the limit of the selections is not maxSelects")
+	}
+	commits := slices.Repeat([]string{short(id('a'))}, max(MaxAncestors, maxDeploys))
+	value, err := Record{
+		File: strings.Repeat("x", 4096), Message: strings.Repeat("\x01", MaxMessage), Selects: patterns(maxSelects),
+		Writes:  slices.Repeat([]Write{{"services", record.Version{}.String(), 1000}}, maxWrites),
+		Lineage: Lineage{Ancestors: commits, Deploys: commits, Runs: slices.Repeat([]string{RunID(time.Now(), 0)}, maxRuns)},
+	}.Encode()
+	if err != nil || len(value) > record.MaxInlineValue-1000 { // the rest is for the short fields
+		t.Errorf("%d bytes: %v", len(value), err)
 	}
 }
 
