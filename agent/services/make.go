@@ -132,7 +132,7 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 	if h.forced {
 		untried = nil
 	}
-	err = h.change(ctx, all, h.comesLateTo(s), func() error {
+	err = h.change(ctx, all, h.excuseFor(s), func() error {
 		if err := proveRegistrations(ctx, h.env, untried); err != nil {
 			return err
 		}
@@ -238,9 +238,9 @@ func (h *host) catchUp(ctx context.Context, want []Definition) error {
 		if err != nil {
 			return err
 		}
-		return h.change(ctx, staying, true, func() error { return nil })
+		return h.change(ctx, staying, excuse{late: true}, func() error { return nil })
 	}
-	err := h.change(ctx, want, true, func() error {
+	err := h.change(ctx, want, excuse{late: true}, func() error {
 		h.Refused = refusal{}
 		return nil
 	})

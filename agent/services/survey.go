@@ -4,6 +4,7 @@ package services
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"path"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
 	"syncagent/internal/record"
+	"syncagent/sync/template"
 )
 
 // Content is what the store has for a definition, as this host sees it.
@@ -20,6 +22,7 @@ type Content struct {
 	Values  int
 	Unknown string   // why there may be others; empty: there are none
 	Problem string   // why a template has no text
+	Missing bool     // the problem is a value that it needs
 	Empty   []string // prefixes without a value; {self} makes one for each host
 
 	Lasting, Expiring []string // the files, by whether they have a value with a TTL
@@ -105,6 +108,7 @@ func (c *Content) addTemplate(ctx context.Context, env *Env, d *Definition) {
 	source := d.source(d.store(env))
 	if _, err := source.Render(ctx); err != nil {
 		c.Problem, c.Unknown = oneLine(err), "it has no text on this host"
+		_, c.Missing = errors.AsType[*template.MissingError](err)
 		return
 	}
 	used, _ := source.Values()

@@ -85,9 +85,9 @@ func rootOf(destination string) string {
 }
 
 // change makes these the services of this host, or leaves the host as it was. Accept runs when they work. It may still
-// refuse them, or else adds to the memory what must change with them. For late, see comesLateTo.
+// refuse them, or else adds to the memory what must change with them.
 // It returns a *waitError if the host lacks a restart lock.
-func (h *host) change(ctx context.Context, want []Definition, late bool, accept func() error) error {
+func (h *host) change(ctx context.Context, want []Definition, e excuse, accept func() error) error {
 	h.Waits = nil
 	t := h.newTrial(want)
 	if t == nil {
@@ -105,7 +105,7 @@ func (h *host) change(ctx context.Context, want []Definition, late bool, accept 
 		h.Trial = nil
 		return err
 	}
-	excused := func(d *Definition) bool { return late && d.awaitsValues(ctx, h.env) }
+	excused := func(d *Definition) bool { return e.covers(ctx, h.env, t, d) }
 	err := h.makeRoom(ctx, t, excused)
 	if err == nil {
 		err = h.startAndProve(ctx, t.New, want, excused)

@@ -240,8 +240,9 @@ func (d *deploy) splitChanges() (first, last step) {
 			parents[dir] = true
 		}
 	}
+	needed := d.services.Needed()
 	waits := func(c importer.Change) bool {
-		if c.Put != nil || !d.services.Needs(c.Path) {
+		if c.Put != nil || !needed(c.Path) {
 			return false
 		}
 		return !parents[c.Path] && !slices.ContainsFunc(parentsOf(c.Path), func(dir string) bool { return puts[dir] })

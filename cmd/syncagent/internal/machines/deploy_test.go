@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -82,6 +83,7 @@ func TestEachCommitTakesOneApply(t *testing.T) {
 	r.write("services.yaml", strings.Replace(string(services), "echo >>", "echo again >>", 1)) // the check stays
 	r.expect("apply", cli.ExitReplicas, "^policy .* unchanged", "^values .* not in force", "^services .* not applied")
 	r.expect("apply", cli.ExitReplicas, "^values .* not in force")
+	r.expect("plan", cli.ExitDiffers, "stored values are not in force on b")
 	r.allHave("one")
 
 	t.Log("values that only the new check accepts")
@@ -122,4 +124,105 @@ func TestApplyWaitsForAHostThatJoinsAGroup(t *testing.T) {
 	r.expect("plan", cli.ExitDiffers, "would reload: b$")
 	r.expect("apply", cli.ExitOK)
 	r.allHave("one")
+}
+
+// serve gives all hosts some services. SRV stands for a directory of each host.
+func (r repository) serve(entries string) {
+	r.write("policy.txt", r.policy+"group @app a b\n@app /syncagent/services read")
+	r.write("services.yaml", `"@app": {`+strings.ReplaceAll(entries, "SRV", r.top+"/{self}/srv")+"}")
+}
+
+func (r repository) remove(name string) { must(r.t, os.Remove(filepath.Join(r.top, "repo", name))) }
+
+// sawOnly compares the lines that the commands of the hosts have logged since the last call.
+func (r repository) sawOnly(want ...string) {
+	r.t.Helper()
+	seen, _ := os.ReadFile(r.top + "/seen")
+	for line := range strings.Lines(string(seen)) {
+		if !slices.Contains(want, strings.TrimSpace(line)) {
+			r.t.Fatalf("a command saw %q, want one of %q", line, want)
+		}
+	}
+	must(r.t, os.WriteFile(r.top+"/seen", nil, 0o644))
+}
+
+func TestNoFileGoesBeforeItsReplacement(t *testing.T) {
+	testkit.Slow(t)
+	r := newRepository(t)
+	r.write("deploy.yaml", "policy: policy.txt\nservices: services.yaml\ndirectories: [{dir: app, prefix: /app}, {dir: texts, prefix: /texts}]")
+	look := fmt.Sprintf("on_change: 'echo $(ls $HOME/srv/app) >>%s/seen'", r.top)
+	mirror := "mirrors: [{name: app, prefix: /app, dir: 'SRV/app', " + look + "}]"
+	r.serve(mirror)
+	r.write("app/conf", "static")
+	r.write("app/old", "renamed")
+	r.write("texts/README", "")
+	r.expect("apply", cli.ExitOK)
+
+	t.Log("a file is renamed while its mirror gets another setting")
+	r.remove("app/old")
+	r.write("app/renamed", "renamed")
+	mirror = strings.Replace(mirror, "name: app,", "name: app, max_delete: 0.9,", 1)
+	r.serve(mirror)
+	r.expect("apply", cli.ExitOK)
+	r.sawOnly("conf old", "conf renamed")
+
+	t.Log("a file stays for as long as the template that replaces it lacks a value")
+	r.remove("app/conf")
+	r.write("texts/conf", `{{ key "word" }}`)
+	r.serve(mirror + ", templates: [{name: conf, source: /texts/conf, from_store: true, prefix: /texts, destination: 'SRV/app/conf', " + look + "}]")
+	for range 2 {
+		r.expect("apply --timeout 10s", cli.ExitReplicas, "template conf on b: no value at /texts/word", "^values .*/app +not applied")
+		r.allHave("static")
+	}
+	r.write("texts/word", "rendered")
+	r.expect("apply", cli.ExitOK)
+	r.allHave("rendered\n")
+	r.expect("plan", cli.ExitOK)
+	r.sawOnly("conf renamed")
+
+	t.Log("the template becomes a file again")
+	r.remove("texts/conf")
+	r.remove("texts/word")
+	r.write("app/conf", "static again")
+	r.serve(mirror)
+	r.expect("apply", cli.ExitOK)
+	r.allHave("static again")
+	r.sawOnly("conf renamed")
+}
+
+func TestRepositoryBuildsANewFleet(t *testing.T) {
+	testkit.Slow(t)
+	r := newRepository(t)
+	entries := `registrations: [{name: web, path: "/backends/web/{self}", text: up, ttl: 1m}],
+  mirrors: [{name: copies, prefix: /backends, dir: 'SRV/copies', on_change: 'ls $HOME/srv/copies/web'}],
+  templates: [
+    {name: list, source: /app/list, from_store: true, prefix: /backends, destination: 'SRV/app/conf'},
+    {name: pool, source: /app/pool, from_store: true, prefix: /backends, destination: 'SRV/pool', check: 'grep -q up $HOME/srv/pool', check_in_place: true}]`
+	r.serve(entries)
+	r.write("app/list", `{{ range safeLs "web" }}{{ .Key }}{{ end }}`)
+	r.write("app/pool", `{{ range ls "web" }}{{ .Value }}{{ end }}`)
+	r.expect("apply", cli.ExitOK)
+	r.allHave("ab")
+
+	t.Log("the list moves to another path")
+	r.serve(strings.ReplaceAll(entries, "/backends", "/servers"))
+	r.expect("apply", cli.ExitOK)
+	r.allHave("ab")
+
+	t.Log("a template that has worked does not take a mistyped prefix")
+	r.serve(strings.Replace(strings.ReplaceAll(entries, "/backends", "/servers"), "prefix: /servers, destination", "prefix: /sevrers, destination", 1))
+	r.expect("apply", cli.ExitReplicas, "template list: it is incomplete")
+}
+
+func TestServicesApplySaysThatATemplateWaits(t *testing.T) {
+	testkit.Slow(t)
+	r := newRepository(t)
+	r.serve("")
+	r.hosts[0].run("", "acl", "apply", r.top+"/repo/policy.txt")
+	r.write("text", `{{ key "typo" }}`)
+	r.serve("templates: [{name: conf, source: '" + r.top + "/repo/text', prefix: /p0, destination: 'SRV/conf'}]")
+	code, says := r.hosts[0].run("", "services", "apply", r.top+"/repo/services.yaml", "--wait", "all")
+	if code != cli.ExitOK || !strings.Contains(says, "template conf on b: no value at /p0/typo") {
+		t.Errorf("exit code %d:\n%s", code, says)
+	}
 }

@@ -109,6 +109,7 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 		serial = max(serial, c.before.newest.Serial+1)
 	}
 	r := &release{text: c.written.text, serial: serial, edition: c.written.editionAs(serial, c.running.newest), groups: c.groups, rules: c.rules}
+	r.templates = c.templates()
 	if c.isPublished() && !c.running.faulty {
 		r.same = c.before.newest
 	}

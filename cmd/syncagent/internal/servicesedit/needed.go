@@ -1,6 +1,7 @@
 package servicesedit
 
 import (
+	"iter"
 	"path/filepath"
 	"slices"
 
@@ -12,59 +13,68 @@ import (
 
 // transition is how the services of a host change.
 type transition struct {
-	running []services.Definition
-	edits   []edit // without those that change nothing
+	running, next []services.Definition
+	edits         []edit // without those that change nothing
 }
 
-// transitions returns the different ways in which hosts get from what they run to the file.
-func (c *comparison) transitions() (all []transition) {
-	present := map[record.PublicKey]services.Host{}
-	for _, h := range c.running.hosts {
-		present[h.Key] = h
-	}
-	old, next, seen := signedRoles{}, rolesOf(&c.file), map[[2]*role]bool{}
-	for _, h := range services.HostsOf(c.policy) {
-		pair := [2]*role{old.of(c.running.on(h), present[h.Key]), next.of(h)}
-		if seen[pair] || c.running.apart[h.Key.String()] {
-			continue
+// transitions yields how each host gets from what it runs to the file. Hosts with the same services share their transition.
+func (c *comparison) transitions() iter.Seq2[services.Host, *transition] {
+	return func(yield func(services.Host, *transition) bool) {
+		present := map[record.PublicKey]services.Host{}
+		for _, h := range c.running.hosts {
+			present[h.Key] = h
 		}
-		seen[pair] = true
-		edits := slices.DeleteFunc(editsOf(pair[0].services, pair[1].services), func(e edit) bool { return e.title() == "" })
-		if len(edits) > 0 {
-			all = append(all, transition{pair[0].services, edits})
+		old, next, known := signedRoles{}, rolesOf(&c.file), map[[2]*role]*transition{}
+		for _, h := range services.HostsOf(c.policy) {
+			pair := [2]*role{old.of(c.running.on(h), present[h.Key]), next.of(h)}
+			if known[pair] == nil {
+				edits := slices.DeleteFunc(editsOf(pair[0].services, pair[1].services), func(e edit) bool { return e.title() == "" })
+				known[pair] = &transition{pair[0].services, pair[1].services, edits}
+			}
+			if !c.running.apart[h.Key.String()] && !yield(h, known[pair]) {
+				return
+			}
 		}
 	}
-	return all
 }
 
-// Needs reports whether a value has to stay until the hosts run the file, because a service that replaces it has not started yet.
-// The plan may be nil.
-func (p *Plan) Needs(path string) bool {
-	return p != nil && slices.ContainsFunc(p.transitions, func(t transition) bool { return t.needs(path) })
+// Needed returns a function that reports whether a value has to stay until the hosts run the file, because its replacement is not there
+// before. The plan may be nil.
+func (p *Plan) Needed() func(path string) bool {
+	var all []*transition
+	if p != nil {
+		for _, t := range p.compared.transitions() {
+			if !slices.Contains(all, t) {
+				all = append(all, t)
+			}
+		}
+	}
+	return func(path string) bool {
+		return slices.ContainsFunc(all, func(t *transition) bool { return t.needs(path) })
+	}
 }
 
-// needs reports whether a service that ends or changes reads a value or its file, or whether a new service writes that file.
-func (t transition) needs(path string) bool {
+// needs reports whether a service that ends or changes reads a value or its file, or whether another service takes over that file. This one
+// may run already, and still wait for its values.
+func (t *transition) needs(path string) bool {
 	var files []string
 	for i := range t.running {
 		if file := fileOf(&t.running[i], path); file != "" {
 			files = append(files, file)
 		}
 	}
-	return slices.ContainsFunc(t.edits, func(e edit) bool {
-		if e.continues(path) {
-			return false
-		}
-		takesOver := e.next != nil && !e.next.Publishes() && slices.Contains(files, e.next.To)
-		return takesOver || (e.old != nil && reads(e.old, path, files))
-	})
+	takesOver := func(d services.Definition) bool {
+		return d.From != path && !d.Publishes() && slices.Contains(files, d.To)
+	}
+	losesIt := func(e edit) bool { return e.old != nil && !e.continues(path) && reads(e.old, path, files) }
+	return slices.ContainsFunc(t.next, takesOver) || slices.ContainsFunc(t.edits, losesIt)
 }
 
 // continues reports whether a service uses a value after the edit as it did before. Then the edit replaces nothing, and a delete that
 // waited for it would let a renamed file exist twice.
 func (e edit) continues(path string) bool {
 	switch {
-	case e.old == nil, e.next == nil, e.old.Kind != e.next.Kind, e.old.From != e.next.From, e.old.To != e.next.To:
+	case e.next == nil, e.old.Kind != e.next.Kind, e.old.From != e.next.From, e.old.To != e.next.To:
 		return false
 	case e.old.Kind == unit.Mirror:
 		return fileOf(e.old, path) == fileOf(e.next, path)

@@ -27,12 +27,11 @@ type Plan struct {
 	Stranded []string        // rules that the new policy removes, although hosts need them to delete the facts that the file ends
 	Outdated error           // the file would undo changes that it has not seen
 
-	run         Run
-	compared    *comparison
-	versions    map[string]string      // of the stored copies
-	replaced    []*services.Definition // running services whose commands will no longer judge their values
-	transitions []transition
-	sent        *delivery // nil until Publish
+	run      Run
+	compared *comparison
+	versions map[string]string      // of the stored copies
+	replaced []*services.Definition // running services whose commands will no longer judge their values
+	sent     *delivery              // nil until Publish
 }
 
 // Change is what happens to one entry of a group.
@@ -70,7 +69,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		return nil, err
 	}
 	p := &Plan{run: run, compared: c, versions: versions, Differs: !c.isPublished() && len(c.groups) > 0, Refused: c.running.refused}
-	p.Reloads, p.transitions = reloads(c.running, c.policy, &c.file), c.transitions()
+	p.Reloads = reloads(c.running, c.policy, &c.file)
 	newPolicy := run.Policy != nil && run.Policy.Differs // it may take away what the services need
 	if !p.Differs && !p.Refused && !newPolicy {
 		return p, nil
@@ -265,10 +264,18 @@ func (p *Plan) Publish(ctx context.Context, env *cli.Env, write writer.Options, 
 // Sent returns the version of the write that Publish has made or found, and the number of its paths.
 func (p *Plan) Sent() (version string, paths int) { return p.sent.version, len(p.sent.paths) }
 
-// Await returns when the hosts run the file. Without Publish, that is the one which NewPlan has found in the store.
+// Await returns when the hosts run the file, and have rendered its templates. Without Publish, the file is the one which NewPlan has
+// found in the store.
 func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) error {
+	if err := p.awaitFile(ctx, env, write); err != nil {
+		return err
+	}
+	return p.awaitTemplates(ctx, env)
+}
+
+func (p *Plan) awaitFile(ctx context.Context, env *cli.Env, write writer.Options) error {
 	if p.sent != nil {
-		return p.sent.await(ctx, env)
+		return p.sent.awaitFile(ctx, env)
 	}
 	c := p.compared
 	if c.before.newest == nil {
@@ -282,5 +289,5 @@ func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) er
 	found := openedFile{Signed: *c.before.newest, groups: c.groups, versions: p.versions}
 	d := found.expectedBy(w)
 	d.found = true
-	return d.await(ctx, env)
+	return d.awaitFile(ctx, env)
 }

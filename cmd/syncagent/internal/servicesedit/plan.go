@@ -120,7 +120,7 @@ func (p *planner) show(ctx context.Context, e edit) {
 		if title != "" {
 			p.say(p.env.Note, "%s: %s to %s, %s", title, e.next.From, e.next.To, countOf(has))
 		}
-		p.warnOfNothing(e.next, has)
+		p.warnOfNothing(e.next, has, e.old == nil)
 	}
 	if e.old != nil && (e.next == nil || e.old.Heir([]services.Definition{*e.next}) == nil) {
 		p.showEnd(ctx, e)
@@ -179,7 +179,7 @@ func (p *planner) warnOfEnd(e edit, losers []string) {
 	p.say(p.env.Warn, "%s %s, so %s will no longer be %s on %s", e.old, how, e.old.To, what, cmp.Or(cli.Some(losers), "its hosts"))
 }
 
-func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
+func (p *planner) warnOfNothing(d *services.Definition, has services.Content, isNew bool) {
 	if slices.ContainsFunc(p.supplied, func(prefix string) bool { return uses(d, prefix) }) {
 		return
 	}
@@ -188,6 +188,9 @@ func (p *planner) warnOfNothing(d *services.Definition, has services.Content) {
 	}
 	if len(has.Empty) > 0 {
 		p.say(p.env.Warn, "%s has no values: nothing for it lies at or below %s", d, cli.Some(has.Empty))
+	}
+	if isNew && (has.Missing || len(has.Empty) > 0) {
+		p.say(p.env.Note, "%s will wait for its values", d)
 	}
 }
 

@@ -26,6 +26,8 @@ type release struct {
 	groups   []string          // that get a copy
 	rules    []string          // that the policy needs first
 	replaces map[string]string // the versions that the copies must still have, by path; nil: it replaces any file
+
+	templates templates
 }
 
 func (o Options) writer(ctx context.Context, env *cli.Env) (*writer.Writer, error) {
@@ -80,7 +82,7 @@ func publish(ctx context.Context, env *cli.Env, o Options, r *release) (sent del
 	if err != nil {
 		return sent, err
 	}
-	sent = delivery{writer: w, file: signed, paths: paths, version: written.GetVersion()}
+	sent = delivery{writer: w, file: signed, paths: paths, version: written.GetVersion(), templates: r.templates}
 	showPublished(env, sent, r.groups, fmt.Sprintf("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial))
 	return sent, nil
 }

@@ -27,10 +27,19 @@ type delivery struct {
 	paths   []string // of the copies
 	version string   // of the write
 	found   bool     // the run has no change of the services, so it does not count their hosts
+
+	templates templates
 }
 
-// await returns when the hosts of --wait run the file.
+// await returns when the hosts of --wait run the file, and says which of its templates wait for values.
 func (d delivery) await(ctx context.Context, env *cli.Env) error {
+	if err := d.awaitFile(ctx, env); err != nil || len(d.paths) == 0 || !d.writer.Waits() {
+		return err
+	}
+	return d.templates.warnOfWaiting(ctx, env)
+}
+
+func (d delivery) awaitFile(ctx context.Context, env *cli.Env) error {
 	if len(d.paths) == 0 || !d.writer.Waits() {
 		return nil
 	}
