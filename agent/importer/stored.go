@@ -95,23 +95,31 @@ func (s Session) readStored(ctx context.Context, all []Selection, wanted func(pa
 // readValues describes the values of some paths to their owners.
 func (s Session) readValues(ctx context.Context, owners map[string][]*Stored) error {
 	for paths := range slices.Chunk(slices.Sorted(maps.Keys(owners)), batch.MaxPaths) {
-		for _, path := range paths {
-			for _, owner := range owners[path] {
-				delete(owner.values, path) // it may be gone by now
-			}
-		}
-		request := &apiv1.ListRequest{Prefix: CommonPrefix(paths), Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
-		_, err := s.Agent.CheckedEntries(ctx, request, func(*apiv1.Gaps) error { return nil }, func(e *apiv1.Entry) error {
-			for _, owner := range owners[e.GetPath()] {
-				owner.add(e)
-			}
-			return nil
-		})
-		if err != nil {
+		if err := s.readSome(ctx, paths, owners); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readSome is readValues for the paths of one request.
+func (s Session) readSome(ctx context.Context, paths []string, owners map[string][]*Stored) error {
+	for _, path := range paths {
+		for _, owner := range owners[path] {
+			delete(owner.values, path) // it may be gone by now
+		}
+	}
+	request := &apiv1.ListRequest{Prefix: CommonPrefix(paths), Paths: paths, Values: true, Check: apiv1.Check_CHECK_ARRIVED}
+	_, err := s.Agent.CheckedEntries(ctx, request, func(*apiv1.Gaps) error { return nil }, func(e *apiv1.Entry) error {
+		for _, owner := range owners[e.GetPath()] {
+			owner.add(e)
+		}
+		return nil
+	})
+	if half := len(paths) / 2; half > 0 && api.CodeOf(err) == api.CodeReadsLess { // no agent reads all below their common prefix
+		return cmp.Or(s.readSome(ctx, paths[:half], owners), s.readSome(ctx, paths[half:], owners))
+	}
+	return err
 }
 
 func (s *Stored) add(e *apiv1.Entry) {
@@ -171,7 +179,7 @@ func (s Session) list(ctx context.Context, all []Selection, deleted bool, fn fun
 	}
 	for _, root := range s.rootsOf(ctx, slices.Collect(maps.Keys(byPrefix))) {
 		_, err := s.Agent.Entries(ctx, &apiv1.ListRequest{Prefix: root, Names: !deleted, Deleted: deleted}, take)
-		if err != nil && api.CodeOf(err) != api.CodeDenied {
+		if err != nil && api.CodeOf(err) != api.CodeDenied { // checkGaps reports that
 			return err
 		}
 	}

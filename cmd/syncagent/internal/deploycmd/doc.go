@@ -3,5 +3,7 @@
 // Both begin with the same comparison (compare.go), which writes nothing. The packages policyedit, servicesedit and importer do the work
 // of each part, with the guards of `acl apply`, `services apply` and `import`. This package only knows their order (apply.go).
 // Both also judge the run by the record of the one before (records.go, left.go), and apply stores its own (recordsteps.go, recorder.go).
+// The comparison of the values yields their changes, each with the version that it may replace. One step writes them, and the steps that
+// wait have none (values.go).
 // Apply blocks until the hosts have confirmed each step.
 package deploycmd

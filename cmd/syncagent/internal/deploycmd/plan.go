@@ -66,6 +66,13 @@ func runPlan(ctx context.Context, env *cli.Env, args []string) error {
 	if err := c.records.refusal(c.differs(), false, false); err != nil {
 		c.refusals = slices.Insert(c.refusals, 0, err)
 	}
+	refusing, err := c.findRefusals(ctx, env)
+	if err != nil {
+		return err
+	}
+	for _, h := range refusing {
+		out.remark(partValues, "refused", "stored values are not in force on "+h.GetName()+": "+h.GetError())
+	}
 	reloads, err := c.findReloads(ctx, env)
 	if err != nil {
 		return err

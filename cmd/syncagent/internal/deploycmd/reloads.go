@@ -8,6 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/importer"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/servicesedit"
@@ -33,11 +34,13 @@ func (r reloads) sorted() (certain, possible []string) {
 
 func (c *comparison) findReloads(ctx context.Context, env *cli.Env) (reloads, error) {
 	r := reloads{}
+	var changed []string
 	for _, v := range c.values {
-		for paths := range slices.Chunk(v.Paths(), rollout.MaxChanges) {
-			if err := r.addUsers(ctx, env, v.Prefix, paths); err != nil {
-				return nil, err
-			}
+		changed = append(changed, v.Paths()...)
+	}
+	for paths := range slices.Chunk(changed, rollout.MaxChanges) {
+		if err := r.addUsers(ctx, env, paths); err != nil {
+			return nil, err
 		}
 	}
 	for name, certain := range c.reloadsByServices(ctx, env) {
@@ -47,8 +50,8 @@ func (c *comparison) findReloads(ctx context.Context, env *cli.Env) (reloads, er
 }
 
 // addUsers asks the readers of some paths whether a change runs a command there. So mirrors that no services file names count too.
-func (r reloads) addUsers(ctx context.Context, env *cli.Env, prefix string, paths []string) error {
-	answer, err := cli.Ask(ctx, env, env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: prefix, UsesOf: paths})
+func (r reloads) addUsers(ctx context.Context, env *cli.Env, paths []string) error {
+	answer, err := cli.Ask(ctx, env, env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: importer.CommonPrefix(paths), UsesOf: paths})
 	if err != nil {
 		return err
 	}

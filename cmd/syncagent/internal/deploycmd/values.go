@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -16,7 +17,7 @@ import (
 	"syncagent/internal/sys/pause"
 )
 
-// This file has the steps of apply that concern values. Only write writes, and only what a comparison has found.
+// This file has the steps that concern values. Only write writes, and only what a comparison has found.
 
 // step is the changes that go into one write, and the directories that they come from.
 type step struct {
@@ -141,6 +142,18 @@ func expect(ctx context.Context, env *cli.Env, w *writer.Writer, all []*values, 
 		w.ExpectDeleted(gone.Path, gone.Version)
 	}
 	return err
+}
+
+// findRefusals returns the hosts that have refused something that the store has, and that the directories would leave as it is.
+func (c *comparison) findRefusals(ctx context.Context, env *cli.Env) ([]*apiv1.HostProgress, error) {
+	w, err := writer.New(ctx, env, writer.Options{Wait: "connected"})
+	if err != nil {
+		return nil, err
+	}
+	if err := expect(ctx, env, w, c.values, nil); err != nil {
+		return nil, err
+	}
+	return w.Refusals(ctx)
 }
 
 // lookTime limits the looks of findUnconfirmed once a wait has run out of time.
