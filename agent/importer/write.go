@@ -97,7 +97,7 @@ func (c Change) send(ctx context.Context, w Writer, last bool) error {
 
 func (f *file) readSmall() (value []byte, err error) {
 	err = f.read(func(content io.Reader) (err error) {
-		value, _, err = batch.ReadValue(content)
+		value, err = io.ReadAll(io.LimitReader(content, f.size+1))
 		if err == nil && sha256.Sum256(value) != f.sum {
 			return f.edited()
 		}
