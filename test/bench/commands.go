@@ -37,6 +37,7 @@ var commandRatios = []ratio{
 	{"acl diff", "`acl diff` of a policy that takes no right away", "`ls`", 1.5},
 	{"export", "`export` as tar", "GNU tar", 3},
 	{"plan", "`plan` of a policy, a services file and 10,000 values, all unchanged", "`import --dry-run`", 4.0 / 3},
+	{"directories", "`plan` of 250 directories with four files each, all unchanged", "the same files in one", 2},
 	{"tab", "Tab in a full store", "an empty store", 1.2},
 	{"depth", "`ls --depth 1` in a full store", "an empty store", 1.2},
 	{"depth, Go", "the same list by the Go client", "an empty store", 1.2},
@@ -125,7 +126,25 @@ func commandCosts(dir string, _ sizes, r results) error {
 	textFile(dir, "policy", h.Must("acl", "show"))
 	deploy := textFile(dir, "deploy.yaml", "policy: policy\nservices: services.yaml\ndirectories: [{dir: files, prefix: /m/flat}]")
 	r["plan"] = command("plan", deploy) / command("import", files, "/m/flat", "--delete", "--dry-run")
+
+	many, one := deployDirectories(h, dir)
+	r["directories"] = command("plan", many) / command("plan", one)
 	return nil
+}
+
+// deployDirectories stores the files of many directories. It returns a deploy file that names each, and one that names their parent.
+func deployDirectories(h *process.Host, dir string) (many, one string) {
+	list := "directories:\n"
+	for i := range scaled(250) {
+		site := filepath.Join(dir, "sites", fmt.Sprint(i))
+		check(os.MkdirAll(site, 0o700))
+		for _, name := range []string{"a", "b", "c", "d"} {
+			textFile(site, name, strings.Repeat("v", 100))
+		}
+		list += fmt.Sprintf("  - {dir: sites/%d, prefix: /m/sites/%[1]d, mode: default}\n", i)
+	}
+	h.Must("import", filepath.Join(dir, "sites"), "/m/sites", "--mode", "default")
+	return textFile(dir, "many.yaml", list), textFile(dir, "one.yaml", "directories: [{dir: sites, prefix: /m/sites, mode: default}]")
 }
 
 // textFile writes a file, and returns its path.
