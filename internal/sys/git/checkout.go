@@ -119,6 +119,3 @@ func open(top string) *Checkout {
 	in.stores = sync.OnceValue(in.openStores)
 	return in
 }
-
-// Top returns the absolute name of the working tree.
-func (in *Checkout) Top() string { return in.top }

@@ -2,11 +2,12 @@ package git
 
 import (
 	"iter"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/go-git/go-git/v6/plumbing/filemode"
+	"github.com/go-git/go-git/v6/plumbing/format/index"
 )
 
 // Directory is a directory of a checkout. The names of its methods are relative to it. It does not look into submodules.
@@ -37,15 +38,26 @@ func (c *Checkouts) Directory(name string) (*Directory, error) {
 	return &Directory{in, name, all}, nil
 }
 
+// Omits reports whether a file or directory does not exist only because its checkout is sparse.
+func (c *Checkouts) Omits(name string) bool {
+	above, absent := filepath.Clean(name), ""
+	for isMissing(above) && above != filepath.Dir(above) {
+		above, absent = filepath.Dir(above), filepath.Join(filepath.Base(above), absent)
+	}
+	in, above := c.Find(above)
+	if absent == "" || in == nil {
+		return false
+	}
+	tracked, _ := in.index() // without it, the file is just missing
+	return slices.ContainsFunc(tracked.within(filepath.Join(above, absent)), func(e *index.Entry) bool { return e.SkipWorktree })
+}
+
 // Files yields the tracked files at any depth, sorted by name.
 func (d *Directory) Files() iter.Seq[File] {
 	return func(yield func(File) bool) {
 		for _, e := range d.tracked.within(d.name) {
 			f := File{Name: strings.TrimPrefix(e.Name, d.name+"/"), IsDir: e.Mode == filemode.Submodule || e.Mode == filemode.Dir}
-			if e.SkipWorktree {
-				_, err := os.Lstat(filepath.Join(d.in.top, e.Name))
-				f.Omitted = isAbsent(err)
-			}
+			f.Omitted = e.SkipWorktree && isMissing(filepath.Join(d.in.top, e.Name))
 			if e.Name != d.name && !yield(f) {
 				return
 			}

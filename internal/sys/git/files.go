@@ -59,6 +59,12 @@ func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
+// isMissing reports whether nothing has a name, not even a link.
+func isMissing(name string) bool {
+	_, err := os.Lstat(name)
+	return isAbsent(err)
+}
+
 // from resolves a name that a file in a directory gives.
 func from(dir, name string) string {
 	if below, found := strings.CutPrefix(name, "~/"); found {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/go-git/go-git/v6/plumbing"
@@ -81,9 +80,6 @@ type History struct {
 	Shallow bool // the repository lacks some of Commits, and so their parents. Even a clone of depth 1 knows the IDs of HEAD's parents
 	Limited bool // there are more ancestors than the limit allowed
 }
-
-// Contains reports whether a commit is known to be in the history. If it is not, only a complete history proves that it is no ancestor.
-func (h History) Contains(id ID) bool { return slices.Contains(h.Commits, id) }
 
 // Complete reports whether the history has all ancestors.
 func (h History) Complete() bool { return !h.Shallow && !h.Limited }

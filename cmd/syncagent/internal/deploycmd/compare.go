@@ -66,6 +66,9 @@ func newComparison(name string) (*comparison, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := f.checkNotOmitted(); err != nil {
+		return nil, err
+	}
 	r, err := newRecords(f)
 	if err != nil {
 		return nil, err

@@ -179,16 +179,28 @@ func (f *file) prefixes() (all []string) {
 	return all
 }
 
-// edited reports whether some of the deployed files differ from their commit, or git cannot tell.
-func (f *file) edited() bool {
+// names returns the names of the file, and of the files and directories that it deploys.
+func (f *file) names() []string {
 	names := []string{f.name, f.Policy, f.Services}
 	for _, d := range f.Directories {
 		names = append(names, d.Dir)
 	}
-	return slices.ContainsFunc(names, func(name string) bool {
-		if name == "" {
-			return false
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// checkNotOmitted refuses a sparse checkout that lacks a whole part. An import finds what it lacks inside a directory.
+func (f *file) checkNotOmitted() error {
+	for _, name := range f.names() {
+		if f.checkouts.Omits(name) {
+			return api.Errorf("held", "%s: %v", name, convert.ErrSparse)
 		}
+	}
+	return nil
+}
+
+// edited reports whether some of the deployed files differ from their commit, or git cannot tell.
+func (f *file) edited() bool {
+	return slices.ContainsFunc(f.names(), func(name string) bool {
 		edited, err := f.checkouts.Edited(name)
 		return edited || err != nil
 	})
