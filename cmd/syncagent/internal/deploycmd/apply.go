@@ -197,7 +197,7 @@ func (d *deploy) run(ctx context.Context) error {
 	if err := d.compareDeferred(ctx); err != nil {
 		return err
 	}
-	first, last := d.splitChanges()
+	first, last := d.splitChanges(ctx)
 	if len(first.changes)+len(last.changes) > 0 {
 		_, _ = d.remarks.WriteTo(d.env.Stderr)
 	}
@@ -232,22 +232,28 @@ func (d *deploy) run(ctx context.Context) error {
 
 // splitChanges returns the write before the services, and the deletes that have to wait for them. A delete that makes room for a put,
 // as when a file becomes a directory, cannot wait.
-func (d *deploy) splitChanges() (first, last step) {
+func (d *deploy) splitChanges(ctx context.Context) (first, last step) {
+	var deletes []string
 	puts, parents := map[string]bool{}, map[string]bool{}
-	for _, c := range d.stepOf(func(c importer.Change) bool { return c.Put != nil }).changes {
-		puts[c.Path] = true
-		for _, dir := range parentsOf(c.Path) {
-			parents[dir] = true
+	for _, v := range d.values {
+		for _, c := range v.Changes {
+			if c.Put == nil {
+				deletes = append(deletes, c.Path)
+				continue
+			}
+			puts[c.Path] = true
+			for _, dir := range parentsOf(c.Path) {
+				parents[dir] = true
+			}
 		}
 	}
-	needed := d.services.Needed()
-	waits := func(c importer.Change) bool {
-		if c.Put != nil || !needed(c.Path) {
-			return false
-		}
-		return !parents[c.Path] && !slices.ContainsFunc(parentsOf(c.Path), func(dir string) bool { return puts[dir] })
+	makesRoom := func(at string) bool {
+		return parents[at] || slices.ContainsFunc(parentsOf(at), func(dir string) bool { return puts[dir] })
 	}
-	return d.stepOf(func(c importer.Change) bool { return !waits(c) }), d.stepOf(waits)
+	waits := d.services.Needed(ctx, d.env, slices.DeleteFunc(deletes, makesRoom))
+	first = d.stepOf(func(c importer.Change) bool { return !waits[c.Path] })
+	last = d.stepOf(func(c importer.Change) bool { return waits[c.Path] })
+	return first, last
 }
 
 func parentsOf(at string) (dirs []string) {

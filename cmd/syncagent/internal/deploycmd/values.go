@@ -89,9 +89,11 @@ func (d *deploy) putValues(ctx context.Context, s step, judgedAgain func(path st
 	return nil
 }
 
-// awaitRest waits for the directories that no step has seen in force.
+// awaitRest waits for the directories that no wait has confirmed yet.
 func (d *deploy) awaitRest(ctx context.Context) error {
-	rest := slices.DeleteFunc(slices.Clone(d.values), func(v *values) bool { return d.report.values[v.directory].State == applied })
+	rest := slices.DeleteFunc(slices.Clone(d.values), func(v *values) bool {
+		return slices.ContainsFunc(d.waits, func(w wait) bool { return slices.Contains(w.directories, v) })
+	})
 	if len(rest) == 0 {
 		return nil
 	}
@@ -113,10 +115,11 @@ func (d *deploy) awaitValues(ctx context.Context, w *writer.Writer, all []*value
 	err := w.AwaitHosts(ctx)
 	switch {
 	case err == nil:
-		d.waits = append(d.waits, wait{w, commonPrefix(all)})
+		d.waits = append(d.waits, wait{w, all})
 	case len(all) > 1 && api.CodeOf(err) == api.CodeReplicas:
 		failed = d.findUnconfirmed(ctx, all, w.Refused())
-	default:
+	}
+	if err != nil && len(failed) == 0 {
 		failed = all
 	}
 	for _, v := range all {
@@ -197,7 +200,7 @@ func (d *deploy) awaitOne(ctx context.Context, env *cli.Env, v *values) (*writer
 // wait is a wait that has succeeded.
 type wait struct {
 	*writer.Writer
-	prefix string // covers its directories
+	directories []*values
 }
 
 // verify fails unless the store still has the files of all directories, as far as the awaited hosts know. The waits cannot tell, because a
@@ -208,7 +211,7 @@ func (d *deploy) verify(ctx context.Context) error {
 	}
 	var doubt error
 	for _, w := range d.waits {
-		doubt = cmp.Or(doubt, w.CatchUpWithAwaited(ctx, w.prefix))
+		doubt = cmp.Or(doubt, w.CatchUpWithAwaited(ctx, commonPrefix(w.directories)))
 	}
 	session := writer.SessionOf(d.env, d.env.Agent())
 	differences, err := importer.Differences(ctx, session, rehearsalsOf(d.values), d.written, d.waits[0].CatchUpTime())

@@ -180,14 +180,30 @@ func TestNoFileGoesBeforeItsReplacement(t *testing.T) {
 	r.expect("plan", cli.ExitOK)
 	r.sawOnly("conf renamed")
 
+	t.Log("a template that may read everything changes, and only what it does read has to stay")
+	wide := func(word string) {
+		r.write("texts/"+word, word)
+		r.write("texts/"+word+".tmpl", `{{ key "/texts/`+word+`" }}`)
+		r.serve(mirror + ", templates: [{name: conf, source: /texts/" + word + ".tmpl, from_store: true, destination: 'SRV/app/conf', " + look + "}]")
+		r.expect("apply", cli.ExitOK)
+		r.allHave(word + "\n")
+	}
+	wide("one")
+	r.remove("texts/one")
+	r.remove("texts/one.tmpl")
+	r.remove("app/renamed")
+	r.write("app/second", "renamed")
+	wide("two")
+	r.sawOnly("conf renamed", "conf second")
+
 	t.Log("the template becomes a file again")
-	r.remove("texts/conf")
-	r.remove("texts/word")
+	r.remove("texts/two")
+	r.remove("texts/two.tmpl")
 	r.write("app/conf", "static again")
 	r.serve(mirror)
 	r.expect("apply", cli.ExitOK)
 	r.allHave("static again")
-	r.sawOnly("conf renamed")
+	r.sawOnly("conf second")
 }
 
 func TestRepositoryBuildsANewFleet(t *testing.T) {

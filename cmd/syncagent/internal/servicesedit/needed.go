@@ -1,12 +1,17 @@
 package servicesedit
 
 import (
+	"context"
 	"iter"
 	"path/filepath"
 	"slices"
 
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/importer"
+	"syncagent/agent/rollout"
 	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
 	"syncagent/sync/spec"
 )
@@ -38,20 +43,61 @@ func (c *comparison) transitions() iter.Seq2[services.Host, *transition] {
 	}
 }
 
-// Needed returns a function that reports whether a value has to stay until the hosts run the file, because its replacement is not there
-// before. The plan may be nil.
-func (p *Plan) Needed() func(path string) bool {
-	var all []*transition
-	if p != nil {
-		for _, t := range p.compared.transitions() {
-			if !slices.Contains(all, t) {
-				all = append(all, t)
+// Needed returns those of some values that have to stay until the hosts run the file, because their replacement is not there before.
+// The plan may be nil.
+func (p *Plan) Needed(ctx context.Context, env *cli.Env, paths []string) map[string]bool {
+	if p == nil || len(paths) == 0 {
+		return nil
+	}
+	all := map[*transition]bool{}
+	for _, t := range p.compared.transitions() {
+		all[t] = true
+	}
+	needed, unsure := map[string]bool{}, []string{}
+	for _, path := range paths {
+		mayRender := false
+		for t := range all {
+			needed[path] = needed[path] || t.needs(path)
+			mayRender = mayRender || t.mayRender(path)
+		}
+		if mayRender && !needed[path] {
+			unsure = append(unsure, path)
+		}
+	}
+	for some := range slices.Chunk(unsure, rollout.MaxChanges) {
+		for _, path := range rendered(ctx, env, some) {
+			needed[path] = true
+		}
+	}
+	return needed
+}
+
+// rendered asks the hosts which of some values their templates read. If one does not answer, that may be all of them.
+func rendered(ctx context.Context, env *cli.Env, paths []string) (read []string) {
+	answer, err := cli.Ask(ctx, env, env.Agent().KV.Rollout, &apiv1.RolloutRequest{Path: importer.CommonPrefix(paths), UsesOf: paths})
+	if err != nil {
+		return paths
+	}
+	for _, h := range answer.GetHosts() {
+		if h.GetUses() == nil {
+			return paths
+		}
+		for _, use := range h.GetUses().GetList() {
+			for _, place := range use.GetPaths() {
+				if use.GetTemplate() != "" && int(place) < len(paths) {
+					read = append(read, paths[place])
+				}
 			}
 		}
 	}
-	return func(path string) bool {
-		return slices.ContainsFunc(all, func(t *transition) bool { return t.needs(path) })
-	}
+	return read
+}
+
+// mayRender reports whether a value is within the reach of a template that ends or changes.
+func (t *transition) mayRender(path string) bool {
+	return slices.ContainsFunc(t.edits, func(e edit) bool {
+		return e.old != nil && e.old.Kind == unit.Render && !e.continues(path) && record.Covers(e.old.Prefix(), path)
+	})
 }
 
 // needs reports whether a service that ends or changes reads a value or its file, or whether another service takes over that file. This one
@@ -82,12 +128,15 @@ func (e edit) continues(path string) bool {
 	return !slices.ContainsFunc(e.differences(), func(d spec.Difference) bool { return !d.Quiet && d.Key != "on_change" })
 }
 
-// reads reports whether a service may read a value. Files are those that mirrors make of it, one of which may be the text of a template.
+// reads reports whether a value is a file of a mirror, or the text of a template. Files are those that mirrors make of it.
 func reads(d *services.Definition, path string, files []string) bool {
-	if d.Kind == unit.Mirror {
+	switch {
+	case d.Kind == unit.Mirror:
 		return fileOf(d, path) != ""
+	case d.FromStore():
+		return d.From == path
 	}
-	return uses(d, path) || (!d.FromStore() && slices.Contains(files, d.From))
+	return slices.Contains(files, d.From)
 }
 
 // fileOf returns the file that a mirror makes of a value, or nothing.
