@@ -136,13 +136,13 @@ func (p *checkoutPart) refusesDir(dir string) bool {
 	return p != nil && p.strict && p.git.Ignores(p.relative(dir), true) && !p.mayHaveOutput(git.File{Name: dir, IsDir: true})
 }
 
-// ignoredAt returns the name under which to report a selected file that is no part of the commit, or "" if the file may be read.
+// ignoredAt returns the name under which to report a selected file that is no part of the commit, or "" for any other file.
 // Of a link that leads to a directory, pass the link. The receiver may be nil.
 func (p *checkoutPart) ignoredAt(within *filter.Filter, f git.File) string {
 	if p == nil || !p.strict || !p.git.Ignores(p.relative(f.Name), false) {
 		return ""
 	}
-	if p.mayHaveOutput(f) || within.NamesFile(f.Name) || within.LeavesOut(f.Name, f.IsDir) {
+	if !selects(within, f) || p.mayHaveOutput(f) || within.NamesFile(f.Name) || within.LeavesOut(f.Name, f.IsDir) {
 		return ""
 	}
 	name := f.Name

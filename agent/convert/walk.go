@@ -75,8 +75,8 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 				nestedLinks++
 			}
 			ignored := ""
-			if file := (git.File{Name: name, IsDir: kind.IsDir()}); (isLink || !file.IsDir) && selects(d.within, file) {
-				ignored = dir.part.ignoredAt(d.within, file)
+			if isLink || !kind.IsDir() {
+				ignored = dir.part.ignoredAt(d.within, git.File{Name: name, IsDir: kind.IsDir()})
 			}
 			switch {
 			case ignored != "":

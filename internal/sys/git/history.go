@@ -132,10 +132,13 @@ func (in *Checkout) Origin() string {
 // placeOf returns the host and path of a remote, which is a URL, USER@HOST:PATH, or a directory.
 func placeOf(address string) string {
 	host, path := "", address
-	if u, err := url.Parse(address); err == nil && strings.Contains(address, "://") {
+	u, err := url.Parse(address)
+	switch {
+	case err == nil && strings.Contains(address, "://"):
 		host, path = u.Hostname(), u.Path
-	} else if at := strings.LastIndex(address, "@"); strings.Contains(address, ":") {
-		host, path, _ = strings.Cut(address[at+1:], ":")
+	case strings.Contains(address, ":"):
+		afterUser := address[strings.LastIndex(address, "@")+1:]
+		host, path, _ = strings.Cut(afterUser, ":")
 	}
 	path = strings.TrimSuffix(strings.TrimRight(path, "/"), ".git")
 	return strings.TrimSuffix(strings.ToLower(host)+"/"+strings.Trim(path, "/"), "/")

@@ -44,7 +44,8 @@ func (in *Checkout) openStores() (stores []*filesystem.ObjectStorage) {
 
 		alternates, _ := readRegular(filepath.Join(dir, "info", "alternates")) // most repositories have none
 		for line := range strings.Lines(string(alternates)) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' {
 				add(from(dir, line), depth+1)
 			}
 		}
