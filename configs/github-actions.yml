@@ -55,7 +55,7 @@ jobs:
           KEY: ${{ secrets.KEY }}
         run: |
           code=0
-          syncagent plan deploy.yaml --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) >"$RUNNER_TEMP/plan" 2>&1 || code=$?
+          syncagent plan deploy.yaml --keep --ca "$RUNNER_TEMP/ca.crt" --key-file <(printenv KEY) >"$RUNNER_TEMP/plan" 2>&1 || code=$?
           # Indented lines are a block of code, whatever the values hold.
           sed 's/^/    /' "$RUNNER_TEMP/plan" >>"$GITHUB_STEP_SUMMARY"
           # 10 means that something differs, which only a pull request is meant to do.

@@ -6,16 +6,17 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/client"
 	"syncagent/agent/inforce"
 	"syncagent/agent/services"
@@ -48,17 +49,30 @@ type fakeAgent struct {
 	noDrafts bool     // it does not answer questions about a draft
 	ahead    []string // the members with writes that it lacks
 	client   *client.Client
+
+	listFailure error // of each list of values, such as that of the services
 }
 
-// newAgent returns an agent that has had these texts in force. It cannot read the services file.
+type emptyStore struct {
+	apiv1connect.UnimplementedKVHandler
+	failure *error
+}
+
+func (s emptyStore) List(context.Context, *connect.Request[apiv1.ListRequest], *connect.ServerStream[apiv1.ListResponse]) error {
+	return *s.failure
+}
+
+// newAgent returns an agent that has had these texts in force. No services are published.
 func newAgent(t *testing.T, texts ...string) *fakeAgent {
 	t.Helper()
-	c, err := client.Dial(testkit.Serve(t, http.NotFoundHandler()))
+	a := &fakeAgent{}
+	_, kv := apiv1connect.NewKVHandler(emptyStore{failure: &a.listFailure})
+	c, err := client.Dial(testkit.Serve(t, kv))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	a := &fakeAgent{client: c}
+	a.client = c
 	for i, text := range texts {
 		a.putInForce(t, acl.SetHeader([]byte(text), testNetwork, uint64(i+1)))
 	}

@@ -17,34 +17,50 @@ type Comparison struct {
 	*Plan          // its Refusal and Question are of the guards that need no values
 	Outdated error // the file would undo changes that it has not seen
 
+	// Drift says that the policy differs from the file only because it was changed in another way: nobody has edited the file since it was
+	// last saved or applied, so it asks for nothing. The plan is then that of overwriting, and has no text if the file no longer fits.
+	Drift bool
+
 	file   File
 	ending []string // groups that the file removes, and whose services must end first
 }
 
-// Compare compares a file with the policy in force. WithServices says that a services file for the new policy is published in the same
-// run, so the policy may remove groups that have services now. Like a plan, the comparison is returned even with an error.
-func (b *Base) Compare(ctx context.Context, f File, withServices bool) (*Comparison, error) {
-	edit := &comparedFile{File: f, withServices: withServices}
-	plan, err := b.plan(ctx, edit, byTexts)
-	return &Comparison{Plan: plan, Outdated: plan.change.written.outdated, file: f, ending: edit.ending}, err
+// Compare compares a file with the policy in force. If the file has Services, it may remove groups that have services now. Like a plan,
+// the comparison is returned even with an error.
+func (b *Base) Compare(ctx context.Context, f File) (*Comparison, error) {
+	edit := &comparedFile{File: f}
+	plan, failure := b.plan(ctx, edit, byTexts)
+	c := &Comparison{Plan: plan, Outdated: plan.change.written.outdated, file: f, ending: edit.ending}
+	misfit := isMisfit(failure)
+	if f.Overwrite || (plan.Text == nil && !misfit) {
+		return c, failure
+	}
+	serial, unchanged, err := b.isUnchanged(ctx, f.Text)
+	if !unchanged || (serial == b.now.Serial && c.Outdated == nil && !misfit) {
+		return c, cmp.Or(failure, err)
+	}
+	c.Drift, c.Outdated, c.ending = true, nil, nil
+	return c, nil
 }
 
 // comparedFile is a File with the guards that need no values.
 type comparedFile struct {
 	File
-	withServices bool
-	ending       []string // set by guard
+	ending []string // set by guard
 }
 
 func (f *comparedFile) guard(ctx context.Context, p *change) error {
 	ended := p.endedServices(ctx)
-	if f.withServices && p.now != nil { // the plan of the services fails if they cannot be read
+	if f.Services != nil && p.now != nil { // the plan of the services fails if they cannot be read
 		f.ending = slices.Compact(slices.Sorted(slices.Values(slices.Concat(ended.removed, p.interimGroups()))))
 	}
 	if len(f.ending) == 0 {
 		if err := p.guardServices(ctx, ended, f.OnLoss); err != nil {
 			return err
 		}
+	}
+	if err := p.guardCuts(ctx, f.Services, f.OnLoss); err != nil {
+		return err
 	}
 	return p.guardTexts(f.OnLoss.options())
 }
@@ -68,6 +84,8 @@ type Changes struct {
 	Lines  []string // as from acl.Changes
 	Rights []acl.RightChange
 
+	Removed []string // the names of the hosts that are members no longer
+
 	change *change
 	all    *acl.File // the new text, with lines for its invited hosts
 }
@@ -83,6 +101,15 @@ func (plan *Plan) Changes(ctx context.Context) (_ *Changes, err error) {
 		c.all, err = p.withInvited(ctx)
 		if err != nil {
 			return nil, err
+		}
+		then, err := p.askDraft(ctx, p.text)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range p.now.Members() {
+			if !then.Member(m.Key) {
+				c.Removed = append(c.Removed, m.Alias)
+			}
 		}
 	}
 	c.Rights, err = acl.Diff(ctx, before, acl.CompileFile(p.network, c.all))

@@ -58,6 +58,10 @@ func DiffFile(ctx context.Context, agent Agent, name string, text []byte) (*Diff
 		line := fmt.Sprintf("`syncagent acl apply` refuses to remove %s while the services file has services for it", group)
 		d.Warnings = append(d.Warnings, Finding{Warning, Services, line})
 	}
+	if lines := describeCuts(p.cuts(ctx, nil)); len(lines) > 0 {
+		line := printable.Listed("`syncagent acl apply` refuses to take these rules from running services", lines)
+		d.Warnings = append(d.Warnings, Finding{Warning, Services, line})
+	}
 	return d, nil
 }
 
@@ -71,10 +75,7 @@ func (p *change) setUnguarded(ctx context.Context, f File) (undone []string, err
 	if err != nil {
 		return nil, err
 	}
-	undone, err = p.undoneBy(ctx, f.Text, next)
-	if err != nil {
-		return nil, err
-	}
+	undone = p.undoneBy(next)
 	text, _, err = p.closeWaysBack(ctx, text, next)
 	if err != nil {
 		return nil, err

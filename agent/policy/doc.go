@@ -21,7 +21,8 @@
 //
 //	plan.go, report.go, seal.go  the three steps and their results
 //	file.go, revert.go, admit.go, invite.go, retire.go, revoke.go, handover.go, rules.go  the edits
-//	loss.go, services.go, outdated.go  the guards
+//	loss.go, services.go, cuts.go, outdated.go  the guards
+//	compare.go, interim.go, saved.go  a file in a repository
 //	settle.go, keep*.go, carry*.go, surplus*.go  the keep lines by which values outlast a change
 //	names.go, guests.go, stay.go, wayback.go  invited hosts and their invitations
 //

@@ -1,12 +1,14 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	"syncagent/agent/services"
 	"syncagent/internal/edition"
 	"syncagent/internal/record"
 )
@@ -19,6 +21,12 @@ type File struct {
 	Merge     bool // end all forks, even if the file lacks some of their changes
 	Overwrite bool // undo the changes that the file has not seen
 	Strict    bool // refuse a new name that nobody has, even in a network without invitations
+
+	// A deploy sets these.
+	Deployed bool              // the file is a repository's, even if it is a copy or overwrites: see Comparison.Drift
+	Services services.Outlines // that the same run publishes; nil: it has no services file
+
+	partOf *acl.File // the written file for which this is the interim text
 }
 
 // writtenFile is what a change has found out about its File.
@@ -27,7 +35,16 @@ type writtenFile struct {
 	completed []byte          // its text with full names, and with the lines that it must not leave out
 	outdated  error           // it would undo changes that it has not seen
 	edition   *uint64         // that the new text continues; nil: it starts a new one
+
+	name    string
+	own     *acl.File                 // its own lines; nil: the change has no file
+	stamped []byte                    // its text, if the signed one is to record it as the last applied file
+	seen    *acl.Signed               // the last text that it has seen; nil: the agent does not have that
+	removed map[record.PublicKey]bool // the invited hosts whose lines it deletes
 }
+
+// textName returns what messages call the new text.
+func (p *change) textName() string { return cmp.Or(p.written.name, "this policy") }
 
 func (f File) text(ctx context.Context, p *change) ([]byte, error) {
 	p.merge = mergeComplete
@@ -44,7 +61,7 @@ func (f File) text(ctx context.Context, p *change) ([]byte, error) {
 		return nil, err
 	}
 	if !f.Overwrite {
-		err = p.refuseOutdated(ctx, f.Name, f.Text, next)
+		err = p.refuseOutdated(f.Name, next)
 	}
 	if p.mode == byTexts && errors.Is(err, ErrOutdated) {
 		p.written.outdated = err
@@ -55,9 +72,15 @@ func (f File) text(ctx context.Context, p *change) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.now == nil || (len(p.Closed) == 0 && !isCopy(f.Text, p.origin, p.now.Signed)) { // the file has not seen those retirements
+	copied := p.now != nil && isCopy(f.Text, p.origin, p.now.Signed)
+	if len(p.Closed) == 0 && !copied { // the file has not seen those retirements
 		p.written.edition = new(edition.Of(f.Text))
 	}
+	if f.Deployed || (!copied && !f.Overwrite) { // any other file is a change beside the repository
+		p.written.stamped = f.Text
+	}
+	p.written.name = f.Name
+	p.written.own = cmp.Or(f.partOf, p.origin)
 	p.mayRepeat, err = p.needsNoSignature(ctx, next)
 	if err != nil {
 		return nil, err
@@ -71,13 +94,18 @@ func (f File) text(ctx context.Context, p *change) ([]byte, error) {
 	return p.carryKeeps(ctx, f.Text, completed, f.OnLoss.options())
 }
 
-func (f File) guard(ctx context.Context, p *change) error { return p.guardWholeText(ctx, f.OnLoss) }
+func (f File) guard(ctx context.Context, p *change) error {
+	return p.guardWholeText(ctx, f.Services, f.OnLoss)
+}
 
-// guardWholeText runs the guards for an edit that may change any line.
-func (p *change) guardWholeText(ctx context.Context, onLoss OnLoss) error {
+// guardWholeText runs the guards for an edit that may change any line. See guardCuts for next.
+func (p *change) guardWholeText(ctx context.Context, next services.Outlines, onLoss OnLoss) error {
 	ended := p.endedServices(ctx)
 	p.noteLostRegistrations(ctx, ended.lost)
 	if err := p.guardServices(ctx, ended, onLoss); err != nil {
+		return err
+	}
+	if err := p.guardCuts(ctx, next, onLoss); err != nil {
 		return err
 	}
 	return p.guardLoss(ctx, onLoss.options())
@@ -131,9 +159,13 @@ func (p *change) prepare(ctx context.Context, f File) ([]byte, error) {
 	if err != nil {
 		return nil, Invalid(name, err)
 	}
-	if file.Network != (record.NetworkID{}) && file.Network != p.network {
-		return nil, api.Errorf("wrong_network", "%s is for network %s, this is %s", name, file.Network, p.network).
+	if p.isForeign(file) {
+		return nil, api.Errorf(codeWrongNetwork, "%s is for network %s, this is %s", name, file.Network, p.network).
 			WithHint("remove its network line")
+	}
+	p.written.seen, err = p.lastSeen(ctx, text, file)
+	if err != nil {
+		return nil, err
 	}
 	text, err = p.resolveNames(ctx, f, file)
 	if err != nil {

@@ -49,12 +49,15 @@ func (p *change) complete(ctx context.Context, name string, text []byte, file *a
 	names := file.NameSet() // there may be thousands of invited hosts
 	plainNames := p.now.All.PlainNames()
 	groups, addedBefore := groupsByName(p.now.All), addedGroups(p.now)
+	deleted := p.deletedLines(text)
+	p.written.removed = map[record.PublicKey]bool{}
 	var lines, added, hints, removed []string
 	byName := func(a, b acl.Identity) int { return strings.Compare(a.Alias, b.Alias) } // the same file must give the same text again
 	for _, id := range slices.SortedFunc(slices.Values(p.now.All.Identities), byName) {
 		plain, invited := plainNames[id.Key]
-		if invited && copied && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) && !file.HasKey(id.Key) {
+		if invited && deleted[id.Key] && (copied || !names[id.Alias]) && p.now.Member(id.Key) && p.now.File.HasKey(id.Key) {
 			removed = append(removed, id.Alias)
+			p.written.removed[id.Key] = true
 		}
 		if !invited || !names[plain] && !names[id.Alias] {
 			continue

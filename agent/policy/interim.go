@@ -17,7 +17,7 @@ const interimMark = "  # until its services have ended"
 
 // interimGroups returns the groups that the text in force has kept for their services, and that the new text removes.
 func (p *change) interimGroups() (groups []string) {
-	marked := markedLines(p.now, interimMark)
+	marked := markedLines(p.now.Signed, interimMark)
 	for _, g := range p.now.File.Groups {
 		if marked(g.Line) && !p.next.HasGroup(g.Name) {
 			groups = append(groups, g.Name)
@@ -33,6 +33,7 @@ func (c *Comparison) NeedsInterim() bool { return len(c.ending) > 0 }
 func (c *Comparison) Interim(changes *Changes) File {
 	f := c.file
 	f.Text = c.change.interimText(changes.all, c.ending)
+	f.partOf = c.change.origin
 	f.Overwrite = true // Compare has checked that, and the text is no longer a signed copy
 	return f
 }

@@ -115,7 +115,7 @@ const addedMark = "  # added for an invited host"
 
 // addedGroups returns, for each host whose identity line has addedMark, the groups that were added with it.
 func addedGroups(now *inforce.Policy) map[string][]string {
-	marked := markedLines(now, addedMark)
+	marked := markedLines(now.Signed, addedMark)
 	groups := map[string][]string{}
 	for _, id := range now.File.Identities {
 		if marked(id.Line) {
@@ -135,8 +135,8 @@ func addedGroups(now *inforce.Policy) map[string][]string {
 }
 
 // markedLines returns the test for whether the line with a number ends with a mark.
-func markedLines(now *inforce.Policy, mark string) func(line int) bool {
-	source := strings.Split(string(now.Text), "\n")
+func markedLines(text *acl.Signed, mark string) func(line int) bool {
+	source := strings.Split(string(text.Text), "\n")
 	return func(line int) bool { return strings.HasSuffix(strings.TrimSpace(source[line-1]), mark) }
 }
 

@@ -15,10 +15,10 @@ import (
 )
 
 // refuseOutdated fails if a written file would undo changes that it has not seen. Next is its completed text.
-func (p *change) refuseOutdated(ctx context.Context, name string, written []byte, next *acl.File) error {
-	undone, err := p.undoneBy(ctx, written, next)
-	if err != nil || len(undone) == 0 {
-		return err
+func (p *change) refuseOutdated(name string, next *acl.File) error {
+	undone := p.undoneBy(next)
+	if len(undone) == 0 {
+		return nil
 	}
 	hint := "repeat your edit in a fresh copy from `syncagent acl show`; --overwrite undoes these changes"
 	if len(unretired(p.now.File, next)) > 0 {
@@ -30,28 +30,35 @@ func (p *change) refuseOutdated(ctx context.Context, name string, written []byte
 
 // undoneBy returns the changes that a written file has not seen, and that its completed text would undo. If the agent no longer has the
 // text that the file has seen last, these are all differences.
-func (p *change) undoneBy(ctx context.Context, written []byte, next *acl.File) ([]string, error) {
-	if p.now == nil || madeFrom(written, p.now.Signed) {
-		return nil, nil
+func (p *change) undoneBy(next *acl.File) []string {
+	if p.now == nil {
+		return nil
 	}
-	log, err := p.agent.Log(ctx)
-	if err != nil {
-		return nil, err
-	}
-	number, copied := edition.Of(written), isCopy(written, p.origin, p.now.Signed)
 	var seen *acl.File
-	for _, t := range log {
-		continues := !copied && p.now.Descends(t.Signed) && edition.Has(t.Text, t.Serial, number)
-		if continues || madeFrom(written, t.Signed) {
-			seen = t.File
-			break
-		}
+	if p.written.seen != nil {
+		seen = p.written.seen.File
 	}
 	undone := acl.Undone(seen, p.now.File, next)
 	if p.origin.Serial == 0 { // see carryKeeps
 		undone = slices.DeleteFunc(undone, func(change string) bool { return strings.HasPrefix(change, "+ keep ") })
 	}
-	return undone, nil
+	return undone
+}
+
+// lastSeen returns the last signed text that a written one has seen, or nil if the agent does not have it. File is the parsed text.
+func (p *change) lastSeen(ctx context.Context, written []byte, file *acl.File) (*acl.Signed, error) {
+	if p.now == nil || madeFrom(written, p.now.Signed) {
+		return p.InForce(), nil
+	}
+	log, err := p.agent.Log(ctx)
+	number, copied := edition.Of(written), isCopy(written, file, p.now.Signed)
+	for _, t := range log {
+		continues := !copied && p.now.Descends(t.Signed) && edition.Has(t.Text, t.Serial, number)
+		if continues || madeFrom(written, t.Signed) {
+			return t.Signed, nil
+		}
+	}
+	return nil, err
 }
 
 // isCopy reports whether a written file stands for one signed text, by its serial or signature. Any other file continues its edition.

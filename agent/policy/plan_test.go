@@ -53,7 +53,7 @@ func TestOutdatedFile(t *testing.T) {
 	if _, err := a.load(t).Plan(t.Context(), file); !errors.Is(err, ErrOutdated) || api.CodeOf(err) != api.CodePrecondition {
 		t.Errorf("plan: %v", err)
 	}
-	c, err := a.load(t).Compare(t.Context(), file, false)
+	c, err := a.load(t).Compare(t.Context(), file)
 	if err != nil || !errors.Is(c.Outdated, ErrOutdated) || c.Text == nil || a.previews > 0 {
 		t.Errorf("comparison: %v, outdated: %v, after %d previews", err, c.Outdated, a.previews)
 	}
@@ -74,7 +74,7 @@ func TestPreviewsCannotBeSealed(t *testing.T) {
 	base := newAgent(t, twoHosts).load(t)
 	file := File{Text: []byte(twoHosts + "b /x read\n"), Overwrite: true}
 	dry, err := base.DryRun(t.Context(), file)
-	c, failed := base.Compare(t.Context(), file, false)
+	c, failed := base.Compare(t.Context(), file)
 	if err != nil || failed != nil {
 		t.Fatal(err, failed)
 	}

@@ -82,6 +82,7 @@ func (q *Question) Unconfirmed() error {
 var (
 	ErrOutdated     = errors.New("the file would undo changes that it has not seen")
 	ErrEndsServices = errors.New("a group with services would be removed")
+	ErrCutsServices = errors.New("a running service would lose its rule")
 	ErrNoRoom       = errors.New("the keep lines do not fit")
 	ErrVoids        = errors.New("values or deletes would become void")
 	ErrStrands      = errors.New("values would be left on no host")
@@ -90,7 +91,10 @@ var (
 	ErrUnconfirmed  = errors.New("a risk is not confirmed")
 )
 
-const codeWouldLose = "would_lose"
+const (
+	codeWouldLose    = "would_lose"
+	codeWrongNetwork = "wrong_network"
+)
 
 func refusal(reason error, code api.Code, message, hint string) error {
 	return &api.Error{Code: code, Message: message, Hint: hint, Err: reason}

@@ -51,7 +51,9 @@ func (r Revert) text(ctx context.Context, p *change) (text []byte, err error) {
 	return p.keepFormer(ctx, text, *p.now.File)
 }
 
-func (r Revert) guard(ctx context.Context, p *change) error { return p.guardWholeText(ctx, r.OnLoss) }
+func (r Revert) guard(ctx context.Context, p *change) error {
+	return p.guardWholeText(ctx, nil, r.OnLoss)
+}
 
 // noteLasting names the keys of the earlier text that stay out.
 func (p *change) noteLasting(lasting acl.Lasting) {

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -9,7 +8,6 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
-	"syncagent/internal/edition"
 	"syncagent/internal/text/printable"
 )
 
@@ -38,7 +36,7 @@ func (plan *Plan) Seal(ctx context.Context) (Sealed, error) {
 	if err != nil {
 		return Sealed{Findings: p.Findings}, err
 	}
-	return Sealed{edition.Set(text, *cmp.Or(p.written.edition, &p.serial), p.serial), p.Findings, open}, nil
+	return Sealed{p.withEdition(text), p.Findings, open}, nil
 }
 
 // checkStillFirst fails if a policy is in force. The agent cannot check a text without a parent, and a question may have waited long.

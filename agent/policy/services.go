@@ -69,8 +69,12 @@ func (p *change) endedServices(ctx context.Context) (ended endedServices) {
 	if len(departures) == 0 {
 		return ended
 	}
-	var published services.Outlines
-	published, ended.unread = p.askPublished(ctx)
+	published, err := p.askPublished(ctx)
+	if err != nil {
+		e := *api.ErrorOf(err)
+		e.Message = "cannot tell which services hosts would lose by leaving their groups: " + e.Message
+		ended.unread = &e
+	}
 	for _, d := range departures {
 		removed := !p.next.HasGroup(d.Group)
 		ended.removesGroup = ended.removesGroup || removed
@@ -99,12 +103,7 @@ func (p *change) askPublished(ctx context.Context) (services.Outlines, error) {
 	if err == nil && len(copies) > 0 {
 		err = unread
 	}
-	if err == nil {
-		return published, nil
-	}
-	e := *api.ErrorOf(err)
-	e.Message = "cannot tell which services hosts would lose by leaving their groups: " + e.Message
-	return published, &e
+	return published, err
 }
 
 // departures returns those of the hosts that stay members. If the agent cannot say which do, all count.

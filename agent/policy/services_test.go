@@ -39,16 +39,17 @@ func TestGuardServices(t *testing.T) {
 
 func TestUnknownServicesOfARemovedGroup(t *testing.T) {
 	a := newAgent(t, twoHosts+"group @web b\n@web /web read\n")
+	a.listFailure = errNoAnswer
 	file := File{Name: "file", Text: []byte(twoHosts), Overwrite: true}
 	q := a.plan(t, file).Question
 	if q == nil || !errors.Is(q.Unconfirmed(), ErrUnconfirmed) || !strings.Contains(q.Unconfirmed().Error(), "cannot tell which services") {
 		t.Fatalf("got %+v, want a risk", q)
 	}
-	c, err := a.load(t).Compare(t.Context(), file, false)
+	c, err := a.load(t).Compare(t.Context(), file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := outline(&c.Report); got != "risk unverified, ask" {
+	if got := outline(&c.Report); got != "warning unverified, risk unverified, ask" {
 		t.Errorf("the comparison says %q", got)
 	}
 	rest, err := a.load(t).DryRun(t.Context(), c.Remainder())

@@ -54,7 +54,7 @@ func (p *change) keepHeirs(ctx context.Context, text []byte) ([]byte, error) {
 	var names []string
 	for _, heir := range heirs {
 		at := slices.IndexFunc(p.now.File.Retired, func(r acl.Retired) bool { return memberName(then, r.Key) == heir.Alias })
-		if at < 0 || p.origin.HasKey(heir.Key) {
+		if at < 0 || p.origin.HasKey(heir.Key) || p.written.removed[heir.Key] {
 			continue
 		}
 		old := p.now.File.Retired[at]
@@ -130,7 +130,7 @@ func (p *change) judge(ctx context.Context, text []byte) (*inforce.Policy, error
 	return p.askDraft(ctx, text)
 }
 
-// keepFormer is acl.KeepFormer, but leaves invited hosts to the invitations of the text.
+// keepFormer is acl.KeepFormer, but leaves invited hosts to the invitations of the text, unless a file has deleted their lines.
 func (p *change) keepFormer(ctx context.Context, text []byte, before acl.File) ([]byte, error) {
 	file, err := acl.Parse(text)
 	if err != nil {
@@ -148,7 +148,7 @@ func (p *change) keepFormer(ctx context.Context, text []byte, before acl.File) (
 	var names []string
 	before.Identities = slices.DeleteFunc(slices.Clone(before.Identities), func(id acl.Identity) bool {
 		invited := then.Live(id.Key) || plain[id.Key] != ""
-		stays := invited && p.now.Live(id.Key) && !file.HasKey(id.Key)
+		stays := invited && p.now.Live(id.Key) && !file.HasKey(id.Key) && !p.written.removed[id.Key]
 		if stays {
 			names = append(names, id.Alias)
 		}

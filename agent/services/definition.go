@@ -70,6 +70,14 @@ func (d *Definition) Prefix() string {
 	return d.From
 }
 
+// Needs returns the paths and prefixes that the service is known to read or write.
+func (d *Definition) Needs() []Need {
+	if d.Kind == unit.Render {
+		return Outline{kind: kindTemplate, from: d.From, use: use{prefix: d.Prefix(), fromStore: d.FromStore()}}.Needs()
+	}
+	return Outline{kind: kindMirror, from: d.From, use: use{op: opOf(d.AsMirror().Mode)}}.Needs()
+}
+
 // settings returns what the service's file has. It gives the service the state of its destination.
 func (d *Definition) settings() config.Service {
 	return config.Service{Entry: d.Entry, StateDir: string(stateOf(d.To))}

@@ -79,6 +79,24 @@ func (all Outlines) Lost(d Departure) []Outline {
 	})
 }
 
+// ContinuedBy returns the services that another file has too, in the same groups and with the same needs.
+func (all Outlines) ContinuedBy(next Outlines) Outlines {
+	continued := Outlines{}
+	for group, outlines := range all {
+		continued[group] = slices.DeleteFunc(slices.Clone(outlines), func(o Outline) bool {
+			return !slices.ContainsFunc(next[group], func(n Outline) bool { return n.kind == o.kind && n.from == o.from && n.use == o.use })
+		})
+	}
+	return continued
+}
+
+// EndsLike reports whether these groups have a service of the same kind as this one that is not among those that stay.
+func (all Outlines) EndsLike(like Outline, groups []string, staying Outlines) bool {
+	return slices.ContainsFunc(groups, func(group string) bool {
+		return slices.ContainsFunc(all[group], func(o Outline) bool { return o.kind == like.kind && !slices.Contains(staying[group], o) })
+	})
+}
+
 // Departure is a member that leaves a group.
 type Departure struct {
 	Host  acl.Identity

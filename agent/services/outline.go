@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
@@ -12,7 +13,17 @@ import (
 )
 
 // Outline is what identifies a published service.
-type Outline struct{ kind, name, from, to string }
+type Outline struct {
+	kind, name, from, to string
+	use
+}
+
+// The kinds of outlines, as messages name them.
+const (
+	kindMirror       = "mirror"
+	kindTemplate     = "template"
+	kindRegistration = "registration"
+)
 
 // String returns a text such as "mirror certs (/certs/web -> /etc/ssl/web)".
 func (o Outline) String() string {
@@ -24,7 +35,7 @@ func (o Outline) String() string {
 
 // warnOfUnknownValues is WarnOfExpiring for a service whose values cannot be looked at.
 func (o Outline) warnOfUnknownValues(env *Env) {
-	if o.kind == "template" {
+	if o.kind == kindTemplate {
 		env.Log.Warn("%s may be removed there, if it has values with a TTL", o.to)
 	}
 }
@@ -33,30 +44,51 @@ func (o Outline) hasFilesOf(other Outline) bool {
 	return o.kind == other.kind && o.from == other.from && o.to == other.to
 }
 
-// parseOutlines returns the services of a group in a published value. It must accept every file that the hosts accept. The client cannot
-// link config.ParseServices, so this walks the same syntax tree; a decoder would refuse repeated keys and rewrite names such as 010.
-func parseOutlines(group string, value []byte) (all []Outline, err error) {
+// parseOutlines returns the services of a group in a published value.
+func parseOutlines(group string, value []byte) ([]Outline, error) {
 	signed, err := ParseSigned(value)
 	if err != nil {
 		return nil, err
 	}
-	file, err := nesting.ParseYAML(signed.Text)
+	all, err := OutlinesOf(signed.Text)
+	return all[group], err
+}
+
+// OutlinesOf returns the services in the text of a file. It must accept every file that the hosts accept. The client cannot link
+// config.ParseServices, so this walks the same syntax tree; a decoder would refuse repeated keys and rewrite names such as 010.
+func OutlinesOf(text []byte) (Outlines, error) {
+	file, err := nesting.ParseYAML(text)
 	if err != nil {
 		return nil, errors.New("it is not valid YAML") // the parser's message quotes the file, whose commands may hold secrets
 	}
+	all := Outlines{}
 	for _, doc := range file.Docs {
-		settings := nodeAt(doc.Body, group)
-		for _, m := range listAt(settings, "mirrors") {
-			all = append(all, Outline{"mirror", wordAt(m, "name"), path.Clean(wordAt(m, "prefix")), path.Clean(cmp.Or(wordAt(m, "file"), wordAt(m, "dir")))})
+		groups, ok := doc.Body.(ast.MapNode)
+		if !ok {
+			continue
 		}
-		for _, t := range listAt(settings, "templates") {
-			all = append(all, Outline{"template", wordAt(t, "name"), wordAt(t, "source"), path.Clean(wordAt(t, "destination"))})
-		}
-		for _, r := range listAt(settings, "registrations") {
-			all = append(all, Outline{kindRegistration, wordAt(r, "name"), wordAt(r, "path"), ""})
+		for it := groups.MapRange(); it.Next(); {
+			all[it.Key().GetToken().Value] = outlinesIn(it.Value())
 		}
 	}
 	return all, nil
+}
+
+func outlinesIn(group ast.Node) (all []Outline) {
+	for _, m := range listAt(group, "mirrors") {
+		selects := len(listAt(m, "include"))+len(listAt(m, "exclude")) > 0
+		to := path.Clean(cmp.Or(wordAt(m, "file"), wordAt(m, "dir")))
+		all = append(all, Outline{kindMirror, wordAt(m, "name"), path.Clean(wordAt(m, "prefix")), to, use{op: opOf(wordAt(m, "mode")), selects: selects}})
+	}
+	for _, t := range listAt(group, "templates") {
+		fromStore, _ := strconv.ParseBool(wordAt(t, "from_store")) // hosts refuse any other word
+		reads := use{prefix: path.Clean(cmp.Or(wordAt(t, "prefix"), "/")), fromStore: fromStore}
+		all = append(all, Outline{kindTemplate, wordAt(t, "name"), wordAt(t, "source"), path.Clean(wordAt(t, "destination")), reads})
+	}
+	for _, r := range listAt(group, "registrations") {
+		all = append(all, Outline{kind: kindRegistration, name: wordAt(r, "name"), from: wordAt(r, "path")})
+	}
+	return all
 }
 
 // nodeAt returns the last value of a key, or nil.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"syncagent/acl"
 	"syncagent/agent/config"
 	"syncagent/internal/record"
 )
@@ -32,7 +33,7 @@ func TestOutlinesAreWhatHostsRun(t *testing.T) {
 				t.Fatal(faults)
 			}
 			m := groups[0].Mirrors[0]
-			want := []Outline{{"mirror", m.Name, m.Prefix, m.Dir}}
+			want := []Outline{{"mirror", m.Name, m.Prefix, m.Dir, use{op: acl.Read, selects: len(m.Include) > 0}}}
 			if got, err := parseOutlines("@web", signedValue(text)); err != nil || !slices.Equal(got, want) {
 				t.Errorf("got %v, %v; want %v", got, err, want)
 			}

@@ -9,8 +9,6 @@ import (
 	"syncagent/internal/selfpath"
 )
 
-const kindRegistration = "registration"
-
 // IsRegistration reports whether the outline is that of a registration.
 func (o Outline) IsRegistration() bool { return o.kind == kindRegistration }
 

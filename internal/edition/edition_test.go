@@ -1,8 +1,11 @@
 package edition
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
-func TestSet(t *testing.T) {
+func TestAfter(t *testing.T) {
 	for text, want := range map[string]string{
 		"a":                         "a\n# edition 3 7\n",
 		"a\r\nb\r":                  "a\r\nb\r\n# edition 3 7\r\n",
@@ -10,7 +13,8 @@ func TestSet(t *testing.T) {
 		"a\n# edition 1 2":          "a\n# edition 3 7\n",
 		"# edition of the manual\n": "# edition of the manual\n# edition 3 7\n",
 	} {
-		if got := string(Set([]byte(text), 3, 7)); got != want {
+		marked := string(Mark{Text: Text{Serial: 7}, Edition: 3}.After([]byte(text)))
+		if got := marked[:strings.LastIndex(marked, "# edition")]; got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -32,8 +32,9 @@ func TestGit(t *testing.T) {
 		example{begins: "sed -i 's/lissten/listen/'", on: "admin", then: equal},
 		example{begins: "syncagent get /syncagent/deploys", on: "admin"},
 		example{begins: "syncagent services edit", on: "admin", with: withEditor("sed -i 's/hold: 2s/hold: 3s/'")},
-		example{begins: "admin$ syncagent plan", then: "admin: syncagent apply infra/deploy.yaml --key-file deploy.key || test $? = 6"},
+		example{begins: "admin$ syncagent plan", then: "admin: syncagent apply infra/deploy.yaml --key-file deploy.key && syncagent services show | grep 'hold: 3s'"},
 		example{begins: "syncagent apply infra/deploy.yaml --key-file deploy.key --overwrite", on: "admin", then: equal},
+		example{begins: "syncagent save", on: "admin", then: equal},
 	)
 
 	before := r.run("admin", serials)

@@ -78,6 +78,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 	section(root, cli.RareSection, "Less often:",
 		deploycmd.Plan(env),
 		deploycmd.Apply(env),
+		deploycmd.Save(env),
 		valuecmd.Batch(env),
 		datacmd.Compact(env),
 		datacmd.RestoreBackup(env),

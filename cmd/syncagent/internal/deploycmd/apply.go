@@ -66,9 +66,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if err != nil {
 		return err
 	}
-	for _, d := range c.Directories {
-		d.options.Yes = d.Yes || o.Loss.Yes()
-	}
+	c.confirm(o.Loss.Yes())
 	d := &deploy{comparison: c, options: o, env: env, written: map[string]string{}}
 	var messages bytes.Buffer // the steps of the policy and the services print their own again
 	if err := d.check(ctx, env.Aside(&messages)); err != nil {
@@ -76,6 +74,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		_, _ = d.remarks.WriteTo(env.Stderr)
 		return unwritten(ctx, err)
 	}
+	c.warnOfDrift(env)
 	d.report = newReport(c)
 	format := env.Format
 	env.Format = "" // the steps print no results of their own

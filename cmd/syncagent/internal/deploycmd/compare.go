@@ -22,7 +22,7 @@ const (
 type comparison struct {
 	*file
 	policy   *policyedit.Plan   // nil: the file names none
-	services *servicesedit.Plan // likewise
+	services *servicesedit.Plan // likewise, or they have drifted
 	values   []*values
 	records  *records
 
@@ -32,6 +32,7 @@ type comparison struct {
 
 	agentRule bool // the agent's host signs the writes, and no policy file would miss a rule that lets it publish the services
 
+	drifts   []drift
 	outdated []error // parts that would undo changes which they have not seen
 	refusals []error // why apply would fail otherwise
 }
@@ -74,6 +75,13 @@ func newComparison(name string) (*comparison, error) {
 		return nil, err
 	}
 	return &comparison{file: f, records: r}, f.checkApart()
+}
+
+// confirm takes the flag --yes for all directories.
+func (c *comparison) confirm(yes bool) {
+	for _, d := range c.Directories {
+		d.options.Yes = d.Yes || yes
+	}
 }
 
 func (c *comparison) policyDiffers() bool  { return c.policy != nil && c.policy.Differs }

@@ -1,6 +1,7 @@
-// Package deploycmd has the commands plan and apply, which bring a fleet to the state that a repository describes.
+// Package deploycmd has the commands plan and apply, which bring a fleet to the state that a repository describes, and save, which
+// takes the fleet's policy and services into the repository.
 //
-// Both begin with the same comparison (compare.go), which writes nothing. The packages policyedit, servicesedit and importer do the work
+// Plan and apply begin with the same comparison (compare.go), which writes nothing. The packages policyedit, servicesedit and importer do the work
 // of each part, with the guards of `acl apply`, `services apply` and `import`. This package only knows their order (apply.go).
 // Both also judge the run by the record of the one before (records.go, left.go), and apply stores its own (recordsteps.go, recorder.go).
 // The comparison of the values yields their changes, each with the version that it may replace. One step writes them, and the steps that

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -18,43 +19,64 @@ import (
 	"syncagent/cmd/syncagent/internal/writer"
 )
 
+// planOptions are the flags of apply that decide whether it refuses.
+type planOptions struct {
+	policyedit.ApplyOptions
+	leaveBehind bool
+}
+
 // Plan returns the command `syncagent plan`.
 func Plan(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var o planOptions
+	cmd := &cobra.Command{
 		Use:        "plan FILE",
 		SuggestFor: []string{"drift", "preview"},
 		Short:      "Show how the fleet differs from a repository",
 		Long: `Compare the policy, the services file and the directories that FILE names with the fleet, and name
 the hosts that would reload. Change nothing, and print no private value. The exit code is 10 if
-anything differs. FILE is YAML, and each of its settings is optional:
+anything differs, and 6 if apply would refuse. FILE is YAML, and each of its settings is optional:
 
   {name: web, policy: policy.txt, services: services.yaml, directories: [{dir: conf, prefix: /conf}]}`,
 		Example:     `  syncagent plan deploy.yaml`,
 		Annotations: cli.Manual("git.md"),
-		RunE:        cli.Run(env, runPlan),
+		RunE:        cli.RunWith(env, runPlan, &o),
 	}
+	o.Loss.AddFlags(cmd)
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "")
+	cmd.Flags().BoolVar(&o.leaveBehind, "leave-behind", false, "")
+	for _, name := range []string{"keep", "drop", "yes", "overwrite", "leave-behind"} {
+		cmd.Flags().Lookup(name).Usage = "judge the commit as apply does with this flag"
+	}
+	return cmd
 }
 
-func runPlan(ctx context.Context, env *cli.Env, args []string) error {
+func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) error {
 	c, err := newComparison(args[0])
 	if err != nil {
 		return err
 	}
+	c.confirm(o.Loss.Yes())
 	out := &planPrinter{env: env}
 	if err := c.records.read(ctx, env); err != nil {
 		return err
 	}
-	if err := c.comparePolicy(ctx, env, policyedit.ApplyOptions{}); err != nil {
+	if err := c.comparePolicy(ctx, env, o.ApplyOptions); err != nil {
 		return err
 	}
-	if c.policyDiffers() {
+	if c.policyDiffers() || c.hasDrifted(partPolicy) {
 		out.policy(c.Policy, c.policy)
 	}
-	if err := c.compareServices(ctx, env, policyedit.ApplyOptions{}); err != nil {
+	if err := c.compareServices(ctx, env, o.ApplyOptions); err != nil {
 		return err
 	}
 	if c.servicesDiffer() || (c.services != nil && c.services.Refused) {
 		out.services(c.Services, c.services)
+	}
+	if c.hasDrifted(partServices) {
+		// A file that no longer fits the policy has no plan, and its drift no details.
+		plan, _ := servicesedit.NewPlan(ctx, env.Aside(io.Discard), c.Services, servicesedit.Run{})
+		out.changes(cmp.Or(plan, &servicesedit.Plan{}).Changes)
+		out.drift(partServices)
 	}
 	if err := c.compareValues(ctx, writer.SessionOf(env, env.Agent()), valuediff.DifferTo(env, out.value)); err != nil {
 		return err
@@ -63,7 +85,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string) error {
 		out.print(partValues, map[string]string{"part": partValues, "path": at, "change": "left_behind"}, "left behind "+at)
 	}
 	c.records.printNotes(env)
-	if err := c.records.refusal(c.differs(), false, false); err != nil {
+	if err := c.records.refusal(c.differs(), o.Overwrite, o.leaveBehind); err != nil {
 		c.refusals = slices.Insert(c.refusals, 0, err)
 	}
 	refusing, err := c.findRefusals(ctx, env)
@@ -77,20 +99,32 @@ func runPlan(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
+	c.compareLosses(ctx, env)
 	out.result(reloads, slices.Concat(c.outdated, c.refusals))
-	if c.policyDiffers() {
-		env.Note("only `syncagent apply` checks whether the new policy would lose values")
-	}
+	c.warnOfDrift(env)
 	return c.verdict(env, out.parts)
 }
 
-// verdict returns the error of a plan. An outdated part is drift, which a plan is meant to find, and the cause of other refusals.
+// compareLosses notes why apply would refuse the new policy for the sake of values, if the caller may read them all.
+func (c *comparison) compareLosses(ctx context.Context, env *cli.Env) {
+	if !c.policyDiffers() || c.policy.Outdated != nil || c.policy.Refusal != nil {
+		return
+	}
+	_, err := c.policy.CheckLosses(ctx, env.Aside(io.Discard)) // comparePolicy has shown the findings of the texts
+	if api.CodeOf(err) == api.CodeDenied {
+		env.Note("only `syncagent apply` checks whether the new policy would lose values, because this caller may not read /")
+		return
+	}
+	c.note(nil, err)
+}
+
+// verdict returns the error of a plan: the first one with which apply would fail, if there is any.
 func (c *comparison) verdict(env *cli.Env, differing []string) error {
 	warnings := slices.Concat(c.outdated, c.refusals)
 	var err error
 	switch {
-	case len(c.outdated) == 0 && len(c.refusals) > 0:
-		e := api.ErrorOf(c.refusals[0])
+	case len(warnings) > 0:
+		e := api.ErrorOf(warnings[0])
 		err = api.Errorf(e.Code, "apply would refuse this: %w", e).WithHint("%s", e.Hint)
 		warnings = warnings[1:]
 	case len(differing) > 0:
@@ -142,13 +176,20 @@ func (p *planPrinter) policy(name string, plan *policyedit.Plan) {
 		fields["part"] = partPolicy
 		p.print(partPolicy, fields, d.Text)
 	}
-	if len(differences) == 0 {
+	switch {
+	case plan.Drift:
+		p.drift(partPolicy)
+	case len(differences) == 0:
 		p.remark(partPolicy, "text", name+" has other comments or another layout, and changes no rule")
 	}
 }
 
-func (p *planPrinter) services(name string, plan *servicesedit.Plan) {
-	for _, c := range plan.Changes {
+func (p *planPrinter) drift(part string) {
+	p.remark(part, "drift", "this is drift, which only apply --overwrite undoes")
+}
+
+func (p *planPrinter) changes(changes []servicesedit.Change) {
+	for _, c := range changes {
 		text := fmt.Sprintf("%s: %s %s\n", c.Group, c.Verb, c.Service)
 		for _, s := range c.Settings {
 			text += fmt.Sprintf("  %s: %s\n", s.Name, transition(c.Verb, s))
@@ -158,6 +199,10 @@ func (p *planPrinter) services(name string, plan *servicesedit.Plan) {
 			servicesedit.Change
 		}{partServices, c}, text)
 	}
+}
+
+func (p *planPrinter) services(name string, plan *servicesedit.Plan) {
+	p.changes(plan.Changes)
 	switch {
 	case !plan.Differs:
 		p.remark(partServices, "refused", name+" is published, but hosts have refused it")

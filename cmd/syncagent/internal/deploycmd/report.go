@@ -96,8 +96,8 @@ func newReport(c *comparison) *report {
 	for _, v := range c.values {
 		r.values[v.directory] = add(line{Part: partValues, Name: v.Dir, Prefix: v.Prefix}, v.differ())
 	}
-	if c.services != nil {
-		r.services = add(line{Part: partServices, Name: c.Services}, c.services.Differs)
+	if c.Services != "" {
+		r.services = add(line{Part: partServices, Name: c.Services}, c.servicesDiffer())
 	}
 	return r
 }

@@ -2,30 +2,79 @@ package deploycmd
 
 import (
 	"context"
+	"slices"
 
 	"syncagent/agent/api"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/servicesedit"
+	"syncagent/internal/text/shell"
 )
 
+// drift is a part that was changed in another way than by its file. Nobody has edited that file since, so it asks for nothing.
+type drift struct{ part, name string }
+
+// warnOfDrift names the parts that a run leaves as they are, although they differ.
+func (c *comparison) warnOfDrift(env *cli.Env) {
+	for _, d := range c.drifts {
+		env.Warn("the fleet has drifted from %s: apply leaves that part alone, because nobody has edited the file", d.name)
+	}
+	if len(c.drifts) > 0 {
+		env.Hint("`syncagent save %s` takes the drift into the repository, and `syncagent apply --overwrite` undoes it", shell.Quote(c.name))
+	}
+}
+
+func (c *comparison) hasDrifted(part string) bool {
+	return slices.ContainsFunc(c.drifts, func(d drift) bool { return d.part == part })
+}
+
+// comparePolicy first finds out which services the run publishes, because the policy may take the groups and rules of those that end.
 func (c *comparison) comparePolicy(ctx context.Context, env *cli.Env, o policyedit.ApplyOptions) (err error) {
-	if c.Policy == "" {
-		return nil
+	next, err := c.nextServices(ctx, env, o.Overwrite)
+	if err != nil || c.Policy == "" {
+		return err
 	}
 	if _, err := env.Policy(ctx); err != nil { // the first policy comes from `init` or `acl apply`
 		return err
 	}
-	c.policy, err = policyedit.NewPlan(ctx, env, c.Policy, o, c.Services != "")
+	c.policy, err = policyedit.NewPlan(ctx, env, c.Policy, o, next)
 	if err != nil {
 		return err
+	}
+	if c.policy.Drift {
+		c.drifts = slices.Insert(c.drifts, 0, drift{partPolicy, c.Policy})
 	}
 	c.note(c.policy.Outdated, c.policy.Refusal)
 	return nil
 }
 
-func (c *comparison) compareServices(ctx context.Context, env *cli.Env, o policyedit.ApplyOptions) (err error) {
+// nextServices returns the services that the run publishes, or nil if it leaves them as they are.
+func (c *comparison) nextServices(ctx context.Context, env *cli.Env, overwrite bool) (services.Outlines, error) {
 	if c.Services == "" {
+		return nil, nil
+	}
+	text, err := servicesedit.ReadFile(env, c.Services)
+	if err != nil {
+		return nil, err
+	}
+	drifted, err := servicesedit.Drifted(ctx, env, text)
+	if err != nil {
+		return nil, err
+	}
+	if drifted && !overwrite {
+		c.drifts = append(c.drifts, drift{partServices, c.Services})
+		return nil, nil
+	}
+	next, err := services.OutlinesOf(text)
+	if err != nil {
+		return services.Outlines{}, nil //nolint:nilerr // compareServices names the faults, with their lines
+	}
+	return next, nil
+}
+
+func (c *comparison) compareServices(ctx context.Context, env *cli.Env, o policyedit.ApplyOptions) (err error) {
+	if c.Services == "" || c.hasDrifted(partServices) {
 		return nil
 	}
 	run := servicesedit.Run{Policy: c.policy, Supplied: c.prefixes(), Unseen: c.defers(api.ServicesPrefix), AgentRule: c.agentRule}

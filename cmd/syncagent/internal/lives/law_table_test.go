@@ -156,6 +156,7 @@ var table = []row{
 	{of: "plan", line: "plan $D/deploy", promise: "the prefix has the files and nothing else", before: inTurn(inputFiles, deploysInput), refused: true},
 	{of: "apply", line: "apply $D/deploy --timeout 3s", promise: "all readers have the files and nothing else", remote: true,
 		before: inTurn(inputFiles, deploysInput), effect: onlyInput},
+	{of: "save", line: "save $D/first.yaml", promise: "the repository has the policy and the services", atOnce: makes("first.yaml", "policy.txt", "services.yaml")},
 	{of: "services show", line: "services show", promise: "it prints the last file", atOnce: prints("@web")},
 
 	// The policy.

@@ -242,3 +242,21 @@ func TestServicesApplySaysThatATemplateWaits(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", code, says)
 	}
 }
+
+// The services file does not say which values a template reads, so the hosts are asked.
+func TestPolicyLeavesATemplateItsValues(t *testing.T) {
+	testkit.Slow(t)
+	r := newRepository(t)
+	policy := regexp.MustCompile(`(?m)^@hosts +/ +rw$`).ReplaceAllString(r.policy, "a / rw") + "group @app b\n@app /syncagent/services read\n@app /app/text read\n"
+	r.write("policy.txt", policy+"@app /app/used read\n@app /app/unused read")
+	r.write("services.yaml", fmt.Sprintf(`"@app": {templates: [{name: app, source: /app/text, from_store: true, prefix: /app, destination: '%s/rendered'}]}`, r.top))
+	r.write("app/text", `{{ key "used" }}`)
+	r.write("app/used", "1")
+	r.write("app/unused", "2")
+	r.expect("apply --keep", cli.ExitOK)
+
+	r.write("policy.txt", policy+"@app /app/unused read")
+	r.expect("plan", cli.ExitPrecondition, "@app /app read  # for template app .* on b$")
+	r.write("policy.txt", policy+"@app /app/used read")
+	r.expect("apply", cli.ExitOK)
+}

@@ -10,7 +10,9 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/policy"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/edition"
 )
 
 // Plan is the policy's part of a deploy. Making one needs neither the admin key nor the right to read any value.
@@ -20,33 +22,39 @@ type Plan struct {
 	Outdated error    // the file would undo changes that it has not seen
 	Refusal  error    // another guard of Apply that needs no values refuses it
 
+	// Drift says that the file asks for nothing, although the policy differs: see policy.Comparison. Differs is false then.
+	Drift bool
+
 	file     policy.File
 	options  ApplyOptions
 	base     *acl.Signed // with which the rest of the run is checked
 	compared *policy.Comparison
-	changes  *policy.Changes // nil unless it differs
+	changes  *policy.Changes // nil unless it differs or has drifted
 	signed   []byte          // the last text that the plan has put in force
 }
 
-// NewPlan compares a file with the policy in force. WithServices says that a services file for the new policy is published in the same
-// run, so the policy may remove groups that have services now.
-func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, withServices bool) (*Plan, error) {
+// NewPlan compares a file with the policy in force. Next has the services that the same run publishes, or is nil. The policy may remove the
+// groups and rules of services that end.
+func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, next services.Outlines) (*Plan, error) {
 	file, err := o.readFile(env, name)
 	if err != nil {
 		return nil, err
 	}
-	file.Strict = true
+	file.Strict, file.Deployed, file.Services = true, true, next
 	base, err := loadWithoutKey(ctx, env)
 	if err != nil {
 		return nil, err
 	}
-	c, err := base.Compare(ctx, file, withServices)
-	refusal := consent{yes: o.Loss.yes, dryRun: true}.review(env, c.Plan)
+	c, err := base.Compare(ctx, file)
+	plan := &Plan{Outdated: c.Outdated, Drift: c.Drift, file: file, options: o, base: base.InForce(), compared: c}
+	if !c.Drift {
+		plan.Differs = c.Text != nil
+		plan.Refusal = consent{yes: o.Loss.yes, dryRun: true}.review(env, c.Plan)
+	}
 	if err != nil {
 		return nil, err
 	}
-	plan := &Plan{Differs: c.Text != nil, Outdated: c.Outdated, Refusal: refusal, file: file, options: o, base: base.InForce(), compared: c}
-	if !plan.Differs {
+	if c.Text == nil {
 		return plan, nil
 	}
 	plan.changes, err = c.Changes(ctx)
@@ -57,12 +65,31 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, wit
 	return plan, nil
 }
 
-// Differences returns the lines and rights that come and go, as commands print them.
+// Differences returns the lines, rights and hosts that come and go, as commands print them. After drift, they are those of --overwrite.
 func (plan *Plan) Differences() []Difference {
-	if !plan.Differs {
+	if plan.changes == nil {
 		return nil
 	}
-	return differencesOf(plan.changes.Lines, plan.changes.Rights)
+	all := differencesOf(plan.changes.Lines, plan.changes.Rights)
+	for _, name := range plan.changes.Removed {
+		all = append(all, Difference{"removes the host " + name, map[string]any{"type": "removed_host", "host": name}})
+	}
+	return all
+}
+
+// Saved returns the policy in force as a file for a repository, and the standing of the file that it would replace, which may be nil.
+func Saved(ctx context.Context, env *cli.Env, file []byte) (text []byte, _ edition.Standing, err error) {
+	base, err := loadWithoutKey(ctx, env)
+	switch {
+	case err != nil:
+		return nil, edition.Edited, err
+	case base.InForce() == nil:
+		return nil, edition.Edited, policy.Missing()
+	case file == nil:
+		return base.Saved(), edition.Edited, nil
+	}
+	standing, err := base.Standing(ctx, file)
+	return base.Saved(), standing, err
 }
 
 // Policies answers questions about a policy. A cli.Env does so for the one in force.

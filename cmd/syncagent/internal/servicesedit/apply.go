@@ -16,6 +16,7 @@ import (
 	"syncagent/cmd/syncagent/internal/containers"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
+	"syncagent/internal/edition"
 	"syncagent/internal/text/usertext"
 	"syncagent/internal/text/yamlscan"
 )
@@ -25,6 +26,7 @@ type Options struct {
 	key            string // file of the key that signs the writes; empty: the agent signs
 	adminKey, wait string
 	noAgentRule    bool // the policy gets no rule by which the agent's host may publish
+	deployed       bool // the file is a repository's, even if it is a copy or overwrites
 	dryRun         bool
 	Overwrite      bool
 }
@@ -108,8 +110,12 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if c.before.newest != nil {
 		serial = max(serial, c.before.newest.Serial+1)
 	}
-	r := &release{text: c.written.text, serial: serial, edition: c.written.editionAs(serial, c.running.newest), groups: c.groups, rules: c.rules}
-	r.templates = c.templates()
+	r := &release{groups: c.groups, rules: c.rules, templates: c.templates()}
+	r.Text = edition.Text{Network: c.policy.Network, Serial: serial, Body: c.written.text}
+	r.Edition, r.Applied = c.written.editionAs(serial, c.running.newest), edition.LastApplied(c.before.texts()...)
+	if o.deployed || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository
+		r.Applied = edition.StampOf(r.Network, c.written.whole, serial)
+	}
 	if c.isPublished() && !c.running.faulty {
 		r.same = c.before.newest
 	}

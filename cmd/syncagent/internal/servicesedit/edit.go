@@ -53,6 +53,7 @@ type openedFile struct {
 	services.Signed                   // its text is empty if nothing has been published yet
 	groups          []string          // that have a copy, or had one
 	versions        map[string]string // of the copies, by path
+	published       published
 }
 
 // openFile returns the file in force. It fails if there may be one that it cannot read: the edit would remove all its services.
@@ -72,7 +73,7 @@ func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
 	s := p.inForce(env)
 	switch {
 	case s != nil:
-		f.Signed, f.groups = *s, p.groups
+		f.Signed, f.groups, f.published = *s, p.groups, p
 	case len(p.groups) > 0:
 		return f, api.Errorf(api.CodeNotFound, "no present admin has signed the services file").
 			WithHint("take it from `syncagent services show` on a host that runs it, and publish it with `syncagent services apply FILE`")
@@ -122,7 +123,7 @@ func saveDraft(ctx context.Context, env *cli.Env, o Options, d *editor.Draft, op
 		return sent, nil
 	}
 	r.replaces = opened // the plan takes time, in which somebody may publish
-	r.edition = r.serial
+	r.Edition = r.Serial
 	sent, err = publish(ctx, env, o, r)
 	if api.CodeOf(err) == api.CodePrecondition {
 		return sent, d.Outdated()

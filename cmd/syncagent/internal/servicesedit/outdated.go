@@ -14,26 +14,30 @@ import (
 )
 
 // `services show` ends its output with the serial of the file, so that apply knows which changes an edited copy has seen. The line is
-// never signed. It begins like one of a policy, so the same recipe strips it from a file for git.
+// never signed. A file for git does not have it.
 var parentLine = lazyregexp.New(`(?m)^# parent serial (\d{1,18})[ \t]*\r?(?:\n|\z)`)
 
 // maxComments is the room, in bytes, that an input has beyond services.MaxText for that line and the edition.
-const maxComments = 128
+const maxComments = len("# parent serial 123456789012345678\r\n") + edition.MaxComments
 
 // copyOf returns a signed file as it is shown for editing. Release 0.9.0 signs such a line with the copy that has it.
 func copyOf(s *services.Signed) []byte {
-	return fmt.Appendf(nil, "%s# parent serial %d\n", parentLine().ReplaceAllString(string(s.Text), ""), s.Serial)
+	return fmt.Appendf(forGit(s.Text), "# parent serial %d\n", s.Serial)
 }
+
+// forGit returns a text without that line.
+func forGit(text []byte) []byte { return []byte(parentLine().ReplaceAllString(string(text), "")) }
 
 // source is a text that somebody wrote, and what its comments say of where it comes from.
 type source struct {
+	whole   []byte // with the comments of its edition
 	text    []byte // without those comments
 	parent  uint64 // the serial of the file of which it is a copy; 0: it continues its edition
 	edition uint64
 }
 
 func sourceOf(text []byte) source {
-	s := source{text: edition.Strip([]byte(parentLine().ReplaceAllString(string(text), ""))), edition: edition.Of(text)}
+	s := source{whole: forGit(text), text: edition.Strip(forGit(text)), edition: edition.Of(text)}
 	m := parentLine().FindStringSubmatch(string(text))
 	if m != nil {
 		s.parent, _ = strconv.ParseUint(m[1], 10, 64) // the expression has checked it

@@ -107,15 +107,15 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 }
 
 // rulesForServices returns the rules without which hosts would refuse the entries that the file adds or changes, or could not run
-// the others once the present policy is replaced.
+// those of a group that they join.
 func (p *Plan) rulesForServices(present *cli.Policy) (rules []string) {
 	c := p.compared
 	excused := excusedLacks(present, &c.file)
 	for _, l := range lacksOf(c.policy, &c.file) {
 		tried := slices.ContainsFunc(p.Changes, func(e Change) bool { return e.Group == l.group && e.Service == l.service })
-		counts := func(h services.Host) bool { return !c.running.apart[h.Key.String()] && (tried || !excused(l.need, h)) }
+		counts := func(h services.Host) bool { return !c.running.apart[h.Key.String()] && (tried || !excused(l, h)) }
 		if slices.ContainsFunc(l.hosts, counts) {
-			rules = append(rules, l.ruleFor(l.group))
+			rules = append(rules, l.RuleFor(l.group))
 		}
 	}
 	return rules
@@ -245,15 +245,15 @@ func (p *Plan) Replaces(path string) bool {
 
 // uses reports whether a service may read values below a prefix, on any host.
 func uses(d *services.Definition, prefix string) bool {
-	return slices.ContainsFunc(needsOf(d), func(n need) bool {
-		above, _, _ := strings.Cut(n.path, "/"+services.Self)
+	return slices.ContainsFunc(d.Needs(), func(n services.Need) bool {
+		above, _, _ := strings.Cut(n.Path, "/"+services.Self)
 		return record.Overlap(cmp.Or(above, "/"), prefix)
 	})
 }
 
 // Publish publishes the file as Apply does, under the policy that is in force by then. Await follows.
 func (p *Plan) Publish(ctx context.Context, env *cli.Env, write writer.Options, adminKey string, overwrite bool) error {
-	o := Options{key: write.Key, wait: write.Wait, adminKey: adminKey, Overwrite: overwrite, noAgentRule: !p.run.AgentRule}
+	o := Options{key: write.Key, wait: write.Wait, adminKey: adminKey, Overwrite: overwrite, noAgentRule: !p.run.AgentRule, deployed: true}
 	sent, err := send(ctx, env, p.compared.name, o)
 	if err == nil {
 		p.sent = &sent

@@ -19,9 +19,7 @@ import (
 
 // release is a checked file on its way to the hosts.
 type release struct {
-	text     []byte
-	serial   uint64
-	edition  uint64
+	edition.Mark
 	same     *services.Signed  // the file in force, if it has this text and no host needs to try it again
 	groups   []string          // that get a copy
 	rules    []string          // that the policy needs first
@@ -62,7 +60,7 @@ func publish(ctx context.Context, env *cli.Env, o Options, r *release) (sent del
 		showPublished(env, sent, r.groups, "the services file is unchanged: nothing to publish")
 		return sent, nil
 	}
-	signed := services.Sign(edition.Set(r.text, r.edition, r.serial), admin.ID, r.serial, admin.Key)
+	signed := services.Sign(r.After(r.Body), admin.ID, r.Serial, admin.Key)
 	value := signed.Encode()
 	var ops []*apiv1.Op
 	var paths []string
@@ -83,7 +81,7 @@ func publish(ctx context.Context, env *cli.Env, o Options, r *release) (sent del
 		return sent, err
 	}
 	sent = delivery{writer: w, file: signed, paths: paths, version: written.GetVersion(), templates: r.templates}
-	showPublished(env, sent, r.groups, fmt.Sprintf("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.serial))
+	showPublished(env, sent, r.groups, fmt.Sprintf("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.Serial))
 	return sent, nil
 }
 

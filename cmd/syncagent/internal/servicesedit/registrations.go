@@ -76,7 +76,7 @@ func (c *comparison) strandedFacts() (rules []string) {
 	before, _ := c.running.accepted().File() // after an error the hosts run none of them
 	for _, l := range lacksOf(c.policy, &before) {
 		if l.fact != "" && !c.continues(l.group, l.fact) {
-			rules = append(rules, l.ruleFor(l.group))
+			rules = append(rules, l.RuleFor(l.group))
 		}
 	}
 	return rules
@@ -127,12 +127,4 @@ func changedRegistrations(running runningFiles, hosts []services.Host, file *ser
 // mayList reports whether the files of a service can depend on the values below a prefix. A template without a prefix can list any.
 func mayList(d *services.Definition, prefix string) bool {
 	return !d.Publishes() && (uses(d, prefix) || (d.Kind == unit.Render && d.Prefix() == "/"))
-}
-
-// beforeAddress returns the part of a path that a rule can name.
-func beforeAddress(pattern string) string {
-	if before, _, found := strings.Cut(pattern, spec.Address); found {
-		return path.Dir(before + "x")
-	}
-	return pattern
 }

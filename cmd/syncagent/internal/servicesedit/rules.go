@@ -1,9 +1,7 @@
 package servicesedit
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,11 +9,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
-	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/record"
-	"syncagent/internal/selfpath"
-	"syncagent/sync/spec"
 )
 
 // missingRules returns the lines that the policy lacks so that the hosts of these groups can read the file, and, with forAgent, so that
@@ -64,31 +59,9 @@ func mayRead(policy *cli.Policy, group string) bool {
 	})
 }
 
-// need is a right that the hosts of a service must have.
-type need struct {
-	path string
-	op   acl.Op // Read or Write
-}
-
-// needsOf returns the paths and prefixes that a service is known to read or write.
-func needsOf(d *services.Definition) []need {
-	prefix := d.Prefix()
-	switch {
-	case d.Kind == unit.Render && !d.FromStore():
-		return []need{{cmp.Or(prefix, "/"), acl.Read}}
-	case d.Kind == unit.Render && prefix != "/":
-		return []need{{prefix, acl.Read}, {d.From, acl.Read}}
-	case d.Publishes():
-		return []need{{d.From, acl.Write}}
-	case d.AsMirror().Mode == spec.Both:
-		return []need{{d.From, acl.Read}, {d.From, acl.Write}}
-	}
-	return []need{{d.From, acl.Read}}
-}
-
 // lack is a need of a service that the policy denies to some hosts of its group. The service would only fail in its trial.
 type lack struct {
-	need
+	services.Need
 	group, service string
 	fact           string // the path of the entry, if it is a registration without a TTL
 	hosts          []services.Host
@@ -97,20 +70,12 @@ type lack struct {
 // lacksOf returns the paths that services need, and of which some of their hosts may use nothing.
 func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 	hosts := services.HostsOf(policy)
-	bySubject := map[string][]acl.Rule{}
-	for _, r := range policy.File.Rules {
-		bySubject[r.Subject] = append(bySubject[r.Subject], r)
-	}
-	subjects := make([][]string, len(hosts))
-	for i, h := range hosts {
-		subjects[i] = append([]string{"*", h.Alias, h.Key.String()}, h.Groups...)
-	}
+	rules := services.RulesOf(policy.File)
 	for _, group := range file.Groups() {
-		look := func(service, fact string, n need) {
-			l := lack{need: n, group: group, service: service, fact: fact}
-			for i, h := range hosts {
-				grants := func(subject string) bool { return n.partlyGranted(bySubject[subject], h.Alias) }
-				if slices.Contains(h.Groups, group) && !slices.ContainsFunc(subjects[i], grants) {
+		look := func(service, fact string, n services.Need) {
+			l := lack{Need: n, group: group, service: service, fact: fact}
+			for _, h := range hosts {
+				if slices.Contains(h.Groups, group) && len(rules.Granted(h, n)) == 0 {
 					l.hosts = append(l.hosts, h)
 				}
 			}
@@ -119,7 +84,7 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 			}
 		}
 		for _, d := range file.Of(group) {
-			for _, n := range needsOf(&d) {
+			for _, n := range d.Needs() {
 				look(d.String(), "", n)
 			}
 		}
@@ -128,27 +93,28 @@ func lacksOf(policy *cli.Policy, file *services.File) (all []lack) {
 			if r.TTL == 0 {
 				fact = r.Path
 			}
-			look("registration "+r.Title(), fact, need{beforeAddress(r.Path), acl.Write})
+			look("registration "+r.Title(), fact, services.RegistrationNeed(r.Path))
 		}
 	}
 	return all
 }
 
-// excusedLacks returns a test for the lacks that must not stop a new policy: the host has that lack under the present policy too, or it
-// leaves a group, whose rights it is meant to lose. The test takes a host as the new policy has it.
-func excusedLacks(present *cli.Policy, file *services.File) func(need, services.Host) bool {
-	lacking, groups := map[record.PublicKey][]need{}, map[record.PublicKey][]string{}
+// excusedLacks returns a test for the lacks that the plan of the services leaves alone: the host has that lack under the present policy too,
+// or it leaves a group, whose rights it is meant to lose, or it runs the service already, which is for the guards of the policy to judge.
+// The test takes a host as the new policy has it.
+func excusedLacks(present *cli.Policy, file *services.File) func(lack, services.Host) bool {
+	lacking, groups := map[record.PublicKey][]services.Need{}, map[record.PublicKey][]string{}
 	for _, l := range lacksOf(present, file) {
 		for _, h := range l.hosts {
-			lacking[h.Key] = append(lacking[h.Key], l.need)
+			lacking[h.Key] = append(lacking[h.Key], l.Need)
 		}
 	}
 	for _, h := range services.HostsOf(present) {
 		groups[h.Key] = h.Groups
 	}
-	return func(n need, h services.Host) bool {
+	return func(l lack, h services.Host) bool {
 		leaves := slices.ContainsFunc(groups[h.Key], func(group string) bool { return !slices.Contains(h.Groups, group) })
-		return leaves || slices.Contains(lacking[h.Key], n)
+		return leaves || slices.Contains(groups[h.Key], l.group) || slices.Contains(lacking[h.Key], l.Need)
 	}
 }
 
@@ -159,36 +125,10 @@ func warnOfRights(env *cli.Env, policy *cli.Policy, file *services.File) (rules 
 		for _, h := range l.hosts {
 			names = append(names, h.Alias)
 		}
-		env.Warn("%s: %s needs %s, which the policy does not let %s %s", l.group, l.service, l.path, cli.Some(names), l.op)
-		rules = append(rules, l.ruleFor(l.group))
+		env.Warn("%s: %s needs %s, which the policy does not let %s %s", l.group, l.service, l.Path, cli.Some(names), l.Op)
+		rules = append(rules, l.RuleFor(l.group))
 	}
 	return rules
-}
-
-// partlyGranted reports whether some rules give a host the right at the path, or somewhere below it.
-func (n need) partlyGranted(rules []acl.Rule, alias string) bool {
-	prefix := selfpath.Expand(n.path, alias)
-	return slices.ContainsFunc(rules, func(r acl.Rule) bool {
-		if r.Op&n.op == 0 {
-			return false
-		}
-		path := selfpath.Expand(r.Path, alias)
-		return record.Covers(path, prefix) || record.Covers(prefix, path)
-	})
-}
-
-// ruleFor returns the line of a policy that gives the right to a group. A rule cannot have a space, or {self} as a part of a segment,
-// so it names the directory above such a segment.
-func (n need) ruleFor(group string) string {
-	segments := strings.Split(n.path, "/")
-	i := slices.IndexFunc(segments, func(s string) bool {
-		return strings.Contains(s, " ") || (s != selfpath.Word && strings.Contains(s, selfpath.Word))
-	})
-	if i < 0 {
-		return fmt.Sprintf("%s %s %s", group, n.path, n.op)
-	}
-	above := cmp.Or(strings.Join(segments[:i], "/"), "/")
-	return fmt.Sprintf("%s %s %s  # wider than needed: a rule cannot name %s", group, above, n.op, n.path)
 }
 
 // hintRules prints each missing rule once, on a line that can be pasted into the policy as it is. Where names the policy.

@@ -70,7 +70,7 @@ func (d delivery) withMissingRules(ctx context.Context, env *cli.Env, failed err
 	file, _ := d.file.File() // it has no services after an error
 	var rules []string
 	for _, l := range lacksOf(policy, &file) {
-		rules = append(rules, "`"+l.ruleFor(l.group)+"`")
+		rules = append(rules, "`"+l.RuleFor(l.group)+"`")
 	}
 	if len(rules) == 0 {
 		return failed

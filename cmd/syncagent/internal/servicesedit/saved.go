@@ -1,0 +1,63 @@
+package servicesedit
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"syncagent/agent/services"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/edition"
+)
+
+// Saved returns the published file for a repository, or nil if there is none, and the standing of the file that it would replace.
+func Saved(ctx context.Context, env *cli.Env, file []byte) (text []byte, _ edition.Standing, err error) {
+	opened, err := openFile(ctx, env)
+	if err != nil || len(opened.Text) == 0 {
+		return nil, edition.Edited, err
+	}
+	opened.published.newest = &opened.Signed // after a handover, only this host may have it
+	return editionText(&opened.Signed).Saved(), opened.published.standing(file), nil
+}
+
+// Drifted reports whether a file in a repository asks for nothing, although another one has been published since it was saved or applied.
+func Drifted(ctx context.Context, env *cli.Env, file []byte) (bool, error) {
+	policy, err := env.Policy(ctx)
+	if err != nil {
+		return false, err
+	}
+	p, err := readPublished(ctx, env, policy)
+	return p.standing(file) == edition.Drifted, err
+}
+
+func (p published) standing(file []byte) edition.Standing {
+	written := sourceOf(file)
+	if written.repeats(p.newest) {
+		return edition.StandingOfSame(file, p.newest.Text)
+	}
+	serial, unchanged := edition.Unchanged(written.whole, p.texts())
+	if unchanged && serial < p.newest.Serial {
+		return edition.Drifted
+	}
+	return edition.Edited
+}
+
+// ReadFile returns the text of a services file, which may be invalid.
+func ReadFile(env *cli.Env, name string) ([]byte, error) { return readText(env, name) }
+
+// texts returns the newest file and those before it that the store still has, the newest first.
+func (p published) texts() (texts []edition.Text) {
+	if p.newest == nil {
+		return nil
+	}
+	files := slices.DeleteFunc(p.history(), func(s *services.Signed) bool { return s.Serial >= p.newest.Serial })
+	slices.SortFunc(files, func(a, b *services.Signed) int { return cmp.Compare(b.Serial, a.Serial) })
+	for _, s := range slices.CompactFunc(slices.Insert(files, 0, p.newest), (*services.Signed).Same) {
+		texts = append(texts, editionText(s))
+	}
+	return texts
+}
+
+func editionText(s *services.Signed) edition.Text {
+	return edition.Text{Network: s.Network, Serial: s.Serial, Body: forGit(s.Text)}
+}
