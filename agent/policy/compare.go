@@ -10,6 +10,7 @@ import (
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/inforce"
+	"syncagent/internal/edition"
 )
 
 // Comparison is what a file would change. Making one needs neither the admin key nor the right to read any value.
@@ -20,6 +21,7 @@ type Comparison struct {
 	// Drift says that the policy differs from the file only because it was changed in another way: nobody has edited the file since it was
 	// last saved or applied, so it asks for nothing. The plan is then that of overwriting, and has no text if the file no longer fits.
 	Drift bool
+	Stamp edition.Stamp // of a file that asks for nothing, or zero
 
 	file   File
 	ending []string // groups that the file removes, and whose services must end first
@@ -31,15 +33,19 @@ func (b *Base) Compare(ctx context.Context, f File) (*Comparison, error) {
 	edit := &comparedFile{File: f}
 	plan, failure := b.plan(ctx, edit, byTexts)
 	c := &Comparison{Plan: plan, Outdated: plan.change.written.outdated, file: f, ending: edit.ending}
+	if plan.Repeats {
+		c.Stamp = b.stampOf(f.Text, b.now.Serial)
+	}
 	misfit := isMisfit(failure)
 	if f.Overwrite || (plan.Text == nil && !misfit) {
 		return c, failure
 	}
-	serial, unchanged, err := b.isUnchanged(ctx, f.Text)
+	serial, unchanged, err := b.isUnchanged(ctx, f)
 	if !unchanged || (serial == b.now.Serial && c.Outdated == nil && !misfit) {
 		return c, cmp.Or(failure, err)
 	}
-	c.Drift, c.Outdated, c.ending = true, nil, nil
+	c.Drift, c.Stamp = true, b.stampOf(f.Text, serial)
+	c.Outdated, c.ending = nil, nil
 	return c, nil
 }
 

@@ -25,6 +25,7 @@ type File struct {
 	// A deploy sets these.
 	Deployed bool              // the file is a repository's, even if it is a copy or overwrites: see Comparison.Drift
 	Services services.Outlines // that the same run publishes; nil: it has no services file
+	Earlier  edition.Stamp     // Comparison.Stamp of an earlier deploy, or zero
 
 	partOf *acl.File // the written file for which this is the interim text
 }

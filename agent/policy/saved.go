@@ -26,6 +26,10 @@ func editionText(s *acl.Signed) edition.Text {
 	return edition.Text{Network: s.Network, Serial: s.Serial, Body: forGit(s.Network, s.Text)}
 }
 
+func (b *Base) stampOf(file []byte, serial uint64) edition.Stamp {
+	return edition.StampOf(b.network, forGit(b.network, file), serial)
+}
+
 // Saved returns the policy in force, which must exist, as a file for a repository.
 func (b *Base) Saved() []byte { return editionText(b.now.Signed).Saved() }
 
@@ -50,11 +54,11 @@ func isMisfit(err error) bool {
 }
 
 // isUnchanged reports whether a file is as it was when it was last saved or applied, and returns the serial of the policy of that time.
-func (b *Base) isUnchanged(ctx context.Context, file []byte) (serial uint64, unchanged bool, err error) {
+func (b *Base) isUnchanged(ctx context.Context, file File) (serial uint64, unchanged bool, err error) {
 	if b.now == nil {
 		return 0, false, nil
 	}
-	if f, invalid := acl.Parse(acl.Unsigned(file)); invalid != nil || f.Serial > b.now.Serial || b.isForeign(f) {
+	if f, invalid := acl.Parse(acl.Unsigned(file.Text)); invalid != nil || f.Serial > b.now.Serial || b.isForeign(f) {
 		return 0, false, nil //nolint:nilerr // the plan of such a file says what is wrong with it
 	}
 	log, err := b.agent.Log(ctx)
@@ -67,7 +71,7 @@ func (b *Base) isUnchanged(ctx context.Context, file []byte) (serial uint64, unc
 			texts = append(texts, editionText(t.Signed))
 		}
 	}
-	serial, unchanged = edition.Unchanged(forGit(b.network, file), texts)
+	serial, unchanged = edition.Unchanged(forGit(b.network, file.Text), texts, file.Earlier)
 	return serial, unchanged, nil
 }
 
@@ -85,7 +89,7 @@ func (p *change) withEdition(text []byte) []byte {
 	}
 	switch {
 	case p.written.stamped != nil:
-		m.Applied = edition.StampOf(p.network, forGit(p.network, p.written.stamped), p.serial)
+		m.Applied = p.stampOf(p.written.stamped, p.serial)
 	case p.now != nil:
 		m.Applied = edition.LastApplied(editionText(p.now.Signed))
 	}

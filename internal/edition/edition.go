@@ -83,14 +83,14 @@ func (m Mark) After(text []byte) []byte {
 	line(m.Edition, m.Serial)
 	line(checksum(m.Network, m.Edition, m.Body), m.Serial)
 	if m.Applied != (Stamp{}) {
-		line(m.Applied.sum, m.Applied.serial)
+		line(m.Applied.Sum, m.Applied.Serial)
 	}
 	return text
 }
 
 // FileLines returns how many lines precede the comments of a signed text, if it was made from a file. Otherwise it returns 0.
 func FileLines(signed []byte, serial uint64) int {
-	if read(signed).applied.serial != serial {
+	if read(signed).applied.Serial != serial {
 		return 0
 	}
 	first := comment().FindString(string(signed))

@@ -10,7 +10,10 @@ import (
 )
 
 // Stamp says that the file with a checksum stands for the signed text with a serial.
-type Stamp struct{ sum, serial uint64 }
+type Stamp struct {
+	Sum    uint64 `json:"sum,string"`
+	Serial uint64 `json:"serial"`
+}
 
 // StampOf returns the stamp of a file that is signed with this serial.
 func StampOf(network record.NetworkID, file []byte, serial uint64) Stamp {
@@ -33,7 +36,7 @@ func LastApplied(texts ...Text) Stamp {
 	for _, t := range texts {
 		c := read(t.Body)
 		switch {
-		case c.own.serial == t.Serial:
+		case c.own.Serial == t.Serial:
 			return c.applied
 		case c.number != t.Serial: // a text without checksums, such as a network's first, that continues an edition: it stands for its file
 			return StampOf(t.Network, t.Body, t.Serial)
@@ -44,20 +47,36 @@ func LastApplied(texts ...Text) Stamp {
 
 // Unchanged reports whether a file is as it was when it was last saved or applied, and returns the serial of the text that it stood for
 // then. The texts begin with the one in force. A file that goes back behind the last applied one, as after `git revert`, has changed.
-func Unchanged(file []byte, texts []Text) (serial uint64, unchanged bool) {
+//
+// A file that says what is in force is never signed, so no text tells of it. Deployed is the stamp of the last such file, or zero. It
+// need not be trustworthy: it can only make a file count as changed.
+func Unchanged(file []byte, texts []Text, deployed Stamp) (serial uint64, unchanged bool) {
+	serial, unchanged = standsFor(file, texts)
+	if !unchanged {
+		return 0, false
+	}
+	isLater := serial < deployed.Serial && deployed.Serial <= texts[0].Serial
+	if isLater && deployed != StampOf(texts[0].Network, file, deployed.Serial) {
+		return 0, false
+	}
+	return serial, true
+}
+
+// standsFor is Unchanged by the signed texts alone.
+func standsFor(file []byte, texts []Text) (serial uint64, unchanged bool) {
 	if len(texts) == 0 {
 		return 0, false
 	}
 	c, applied := read(file), LastApplied(texts...)
 	for _, t := range texts {
-		if t.Serial >= max(applied.serial, c.serial) && bytes.Equal(content(t.Body), content(file)) {
+		if t.Serial >= max(applied.Serial, c.serial) && bytes.Equal(content(t.Body), content(file)) {
 			return t.Serial, true
 		}
 	}
 	sum := checksum(texts[0].Network, c.number, file)
 	for _, s := range []Stamp{c.own, applied} {
-		if s.sum == sum && applied.serial <= s.serial && s.serial <= texts[0].Serial {
-			return s.serial, true
+		if s.Sum == sum && applied.Serial <= s.Serial && s.Serial <= texts[0].Serial {
+			return s.Serial, true
 		}
 	}
 	return 0, false

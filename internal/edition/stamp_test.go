@@ -10,8 +10,9 @@ import (
 
 // fleet has signed texts, the newest first, and a file in a repository with its earlier versions.
 type fleet struct {
-	texts []Text
-	files []string
+	texts    []Text
+	files    []string
+	deployed Stamp
 }
 
 func (f *fleet) file() string { return f.files[len(f.files)-1] }
@@ -41,6 +42,8 @@ func (f *fleet) step(word string) {
 		f.files = append(f.files, strings.ReplaceAll(f.file(), "\n", "\r\n"))
 	case "apply": // the signed text has more than the file
 		f.sign(Mark{Edition: Of([]byte(f.file())), Applied: StampOf(now.Network, []byte(f.file()), now.Serial+1)}, f.file()+"carried\n")
+	case "deploy": // the file says what is in force
+		f.deployed = StampOf(now.Network, []byte(f.file()), now.Serial)
 	case "drift":
 		f.sign(Mark{Edition: now.Serial + 1, Applied: LastApplied(now)}, string(now.Body)+"drift\n")
 	case "unstamp": // the last text is by a release without checksums
@@ -70,6 +73,9 @@ func TestUnchanged(t *testing.T) {
 		"save edit apply revert apply drift":      3,
 		"save drift save edit apply reset":        0,
 		"save drift save edit apply drift reset":  0,
+		"save drift save deploy revert":           0,
+		"save drift save deploy drift":            2,
+		"save drift save deploy drift save drift": 3,
 		"save drift save drift undrift":           0,
 		"save edit apply drift unstamp":           2,
 		"save edit apply unstamp drift revert":    0,
@@ -80,7 +86,7 @@ func TestUnchanged(t *testing.T) {
 		for word := range strings.FieldsSeq(story) {
 			f.step(word)
 		}
-		if serial, unchanged := Unchanged([]byte(f.file()), f.texts); serial != want || unchanged != (want > 0) {
+		if serial, unchanged := Unchanged([]byte(f.file()), f.texts, f.deployed); serial != want || unchanged != (want > 0) {
 			t.Errorf("%s: got %d, %t; want %d", story, serial, unchanged, want)
 		}
 	}

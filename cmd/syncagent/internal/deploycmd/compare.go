@@ -7,6 +7,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/importer"
+	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/servicesedit"
 )
@@ -33,8 +34,9 @@ type comparison struct {
 	agentRule bool // the agent's host signs the writes, and no policy file would miss a rule that lets it publish the services
 
 	drifts   []drift
-	outdated []error // parts that would undo changes which they have not seen
-	refusals []error // why apply would fail otherwise
+	stamps   deployrecord.Files // of the files that ask for nothing
+	outdated []error            // parts that would undo changes which they have not seen
+	refusals []error            // why apply would fail otherwise
 }
 
 // values is the comparison of one directory.

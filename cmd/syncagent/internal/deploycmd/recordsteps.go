@@ -47,10 +47,15 @@ func (d *deploy) prepareRecord(ctx context.Context, may rights, signer *client.C
 
 func (d *deploy) newRecord() deployrecord.Record {
 	r := d.records
-	return deployrecord.Record{
+	next := deployrecord.Record{
 		Run: deployrecord.RunID(time.Now(), rand.Uint32()), File: r.path, Message: cmp.Or(d.options.message, r.subject),
 		Commit: r.checkout.Commit, Edited: r.checkout.Commit != "" && d.edited(), Selects: r.checkout.Selects,
 	}
+	next.Files = r.latest.Files
+	if !next.Edited && !d.options.Overwrite { // other checkouts lack a file that was saved and not committed
+		next.Files = next.Files.With(d.stamps)
+	}
+	return next
 }
 
 // beginRecord stores the record of a run that has no part to write. If another run has come in between, verify decides at the end: that

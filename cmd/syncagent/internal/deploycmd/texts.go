@@ -38,10 +38,11 @@ func (c *comparison) comparePolicy(ctx context.Context, env *cli.Env, o policyed
 	if _, err := env.Policy(ctx); err != nil { // the first policy comes from `init` or `acl apply`
 		return err
 	}
-	c.policy, err = policyedit.NewPlan(ctx, env, c.Policy, o, next)
+	c.policy, err = policyedit.NewPlan(ctx, env, c.Policy, o, next, c.records.latest.Files.Policy)
 	if err != nil {
 		return err
 	}
+	c.stamps.Policy = c.policy.Stamp
 	if c.policy.Drift {
 		c.drifts = slices.Insert(c.drifts, 0, drift{partPolicy, c.Policy})
 	}
@@ -58,10 +59,11 @@ func (c *comparison) nextServices(ctx context.Context, env *cli.Env, overwrite b
 	if err != nil {
 		return nil, err
 	}
-	drifted, err := servicesedit.Drifted(ctx, env, text)
+	drifted, stamp, err := servicesedit.Drifted(ctx, env, text, c.records.latest.Files.Services)
 	if err != nil {
 		return nil, err
 	}
+	c.stamps.Services = stamp
 	if drifted && !overwrite {
 		c.drifts = append(c.drifts, drift{partServices, c.Services})
 		return nil, nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/internal/edition"
 	"syncagent/internal/record"
 )
 
@@ -31,6 +32,7 @@ type Record struct {
 	Message string `json:"message,omitempty"`
 
 	Selects []Selection `json:"selects,omitempty"`
+	Files   Files       `json:"files,omitzero"`
 
 	Policies      []uint64 `json:"policies,omitempty"` // the serials that the run signed
 	Writes        []Write  `json:"writes,omitempty"`
@@ -38,6 +40,24 @@ type Record struct {
 	ValuesFollow  bool     `json:"values_follow,omitzero"`  // the run had more values to put after it stored this record
 
 	Lineage Lineage `json:"lineage,omitzero"`
+}
+
+// Files has the stamps of the last policy and services file that a run has deployed without signing them, as after `save`. By them, a
+// later run knows that a file has gone back: see edition.Unchanged.
+type Files struct {
+	Policy   edition.Stamp `json:"policy,omitzero"`
+	Services edition.Stamp `json:"services,omitzero"`
+}
+
+// With returns the later stamp of each file.
+func (f Files) With(next Files) Files {
+	if next.Policy.Serial >= f.Policy.Serial {
+		f.Policy = next.Policy
+	}
+	if next.Services.Serial >= f.Services.Serial {
+		f.Services = next.Services
+	}
+	return f
 }
 
 // Write is one atomic write of a run.

@@ -24,6 +24,7 @@ type Plan struct {
 
 	// Drift says that the file asks for nothing, although the policy differs: see policy.Comparison. Differs is false then.
 	Drift bool
+	Stamp edition.Stamp // for the next deploy to pass as earlier; may be zero
 
 	file     policy.File
 	options  ApplyOptions
@@ -35,18 +36,19 @@ type Plan struct {
 
 // NewPlan compares a file with the policy in force. Next has the services that the same run publishes, or is nil. The policy may remove the
 // groups and rules of services that end.
-func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, next services.Outlines) (*Plan, error) {
+func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, next services.Outlines, earlier edition.Stamp) (*Plan, error) {
 	file, err := o.readFile(env, name)
 	if err != nil {
 		return nil, err
 	}
-	file.Strict, file.Deployed, file.Services = true, true, next
+	file.Strict, file.Deployed = true, true
+	file.Services, file.Earlier = next, earlier
 	base, err := loadWithoutKey(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 	c, err := base.Compare(ctx, file)
-	plan := &Plan{Outdated: c.Outdated, Drift: c.Drift, file: file, options: o, base: base.InForce(), compared: c}
+	plan := &Plan{Outdated: c.Outdated, Drift: c.Drift, Stamp: c.Stamp, file: file, options: o, base: base.InForce(), compared: c}
 	if !c.Drift {
 		plan.Differs = c.Text != nil
 		plan.Refusal = consent{yes: o.Loss.yes, dryRun: true}.review(env, c.Plan)

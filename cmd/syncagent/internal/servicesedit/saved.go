@@ -17,29 +17,32 @@ func Saved(ctx context.Context, env *cli.Env, file []byte) (text []byte, _ editi
 		return nil, edition.Edited, err
 	}
 	opened.published.newest = &opened.Signed // after a handover, only this host may have it
-	return editionText(&opened.Signed).Saved(), opened.published.standing(file), nil
+	standing, _ := opened.published.standing(file, edition.Stamp{})
+	return editionText(&opened.Signed).Saved(), standing, nil
 }
 
 // Drifted reports whether a file in a repository asks for nothing, although another one has been published since it was saved or applied.
-func Drifted(ctx context.Context, env *cli.Env, file []byte) (bool, error) {
+// It also returns the stamp for the next deploy to pass as earlier, which is zero for an edited file.
+func Drifted(ctx context.Context, env *cli.Env, file []byte, earlier edition.Stamp) (bool, edition.Stamp, error) {
 	policy, err := env.Policy(ctx)
 	if err != nil {
-		return false, err
+		return false, edition.Stamp{}, err
 	}
 	p, err := readPublished(ctx, env, policy)
-	return p.standing(file) == edition.Drifted, err
+	standing, stamp := p.standing(file, earlier)
+	return standing == edition.Drifted, stamp, err
 }
 
-func (p published) standing(file []byte) edition.Standing {
+func (p published) standing(file []byte, earlier edition.Stamp) (edition.Standing, edition.Stamp) {
 	written := sourceOf(file)
 	if written.repeats(p.newest) {
-		return edition.StandingOfSame(file, p.newest.Text)
+		return edition.StandingOfSame(file, p.newest.Text), edition.StampOf(p.newest.Network, written.whole, p.newest.Serial)
 	}
-	serial, unchanged := edition.Unchanged(written.whole, p.texts())
+	serial, unchanged := edition.Unchanged(written.whole, p.texts(), earlier)
 	if unchanged && serial < p.newest.Serial {
-		return edition.Drifted
+		return edition.Drifted, edition.StampOf(p.newest.Network, written.whole, serial)
 	}
-	return edition.Edited
+	return edition.Edited, edition.Stamp{}
 }
 
 // ReadFile returns the text of a services file, which may be invalid.
