@@ -41,10 +41,18 @@ func (b *Base) Compare(ctx context.Context, f File) (*Comparison, error) {
 		return c, failure
 	}
 	serial, unchanged, err := b.isUnchanged(ctx, f)
-	if !unchanged || (serial == b.now.Serial && c.Outdated == nil && !misfit) {
+	if !unchanged {
 		return c, cmp.Or(failure, err)
 	}
-	c.Drift, c.Stamp = true, b.stampOf(f.Text, serial)
+	switch {
+	case serial < b.now.Serial || c.Outdated != nil || misfit:
+		c.Drift = true
+	case len(b.forks) == 0 && len(acl.Changes(b.now.File, plan.change.next)) == 0: // only the comments of carried lines differ
+		c.Text, c.Repeats = nil, true
+	default:
+		return c, nil
+	}
+	c.Stamp = b.stampOf(f.Text, serial)
 	c.Outdated, c.ending = nil, nil
 	return c, nil
 }
