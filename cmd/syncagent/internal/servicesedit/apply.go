@@ -26,9 +26,10 @@ type Options struct {
 	key            string // file of the key that signs the writes; empty: the agent signs
 	adminKey, wait string
 	noAgentRule    bool // the policy gets no rule by which the agent's host may publish
-	deployed       bool // the file is a repository's, even if it is a copy or overwrites
 	dryRun         bool
 	Overwrite      bool
+
+	planned *comparison // the check of a deploy, whose file is a repository's even if it is a copy or overwrites; nil outside of one
 }
 
 // AddFlags adds the flags that Apply and Edit share.
@@ -89,6 +90,9 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkAsPlanned(o.planned); err != nil {
+		return nil, err
+	}
 	if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 		return nil, err
 	}
@@ -113,7 +117,7 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	r := &release{groups: c.groups, rules: c.rules, templates: c.templates()}
 	r.Text = edition.Text{Network: c.policy.Network, Serial: serial, Body: c.written.text}
 	r.Edition, r.Applied = c.written.editionAs(serial, c.running.newest), edition.LastApplied(c.before.texts()...)
-	if o.deployed || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository
+	if o.planned != nil || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository
 		r.Applied = edition.StampOf(r.Network, c.written.whole, serial)
 	}
 	if c.isPublished() && !c.running.faulty {

@@ -1,6 +1,7 @@
 package servicesedit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -253,12 +254,27 @@ func uses(d *services.Definition, prefix string) bool {
 
 // Publish publishes the file as Apply does, under the policy that is in force by then. Await follows.
 func (p *Plan) Publish(ctx context.Context, env *cli.Env, write writer.Options, adminKey string, overwrite bool) error {
-	o := Options{key: write.Key, wait: write.Wait, adminKey: adminKey, Overwrite: overwrite, noAgentRule: !p.run.AgentRule, deployed: true}
+	o := Options{key: write.Key, wait: write.Wait, adminKey: adminKey, Overwrite: overwrite, noAgentRule: !p.run.AgentRule, planned: p.compared}
 	sent, err := send(ctx, env, p.compared.name, o)
 	if err == nil {
 		p.sent = &sent
 	}
 	return err
+}
+
+// checkAsPlanned fails if the file or the published one has changed since a deploy compared them. Planned may be nil.
+func (c *comparison) checkAsPlanned(planned *comparison) error {
+	if planned == nil {
+		return nil
+	}
+	was, is := planned.before.newest, c.before.newest
+	switch {
+	case !bytes.Equal(c.written.whole, planned.written.whole):
+		return api.Errorf(api.CodePrecondition, "%s has changed since it was checked", c.name).WithHint("run this command again")
+	case was != nil && is != nil && is.Serial > was.Serial && !c.isPublished():
+		return api.Errorf(api.CodePrecondition, "somebody has published a services file meanwhile").WithHint("run this command again")
+	}
+	return nil
 }
 
 // Sent returns the version of the write that Publish has made or found, and the number of its paths.
