@@ -109,6 +109,10 @@ func (r *recorder) signedPolicy(ctx context.Context, serial uint64) error {
 	}
 	r.record.Policies = append(r.record.Policies, serial)
 	r.outdated = true
+	entry, err := readEntry(ctx, r.env, r.name.Latest())
+	if err == nil && writeOf(entry.GetVersion()).Compare(r.seen) < 0 { // the policy has made the last record void, which no rival does
+		r.entry = entry
+	}
 	return r.store(ctx)
 }
 

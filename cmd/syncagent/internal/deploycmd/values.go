@@ -238,9 +238,11 @@ func (d *deploy) verify(ctx context.Context) error {
 	return nil
 }
 
-// compareDeferred compares the directories that only the new policy lets the caller read.
+// compareDeferred compares the directories that only the new policy lets the caller read. If that policy has changed values, as
+// after --drop, it compares all directories again, because the versions that the check has found may be void.
 func (d *deploy) compareDeferred(ctx context.Context) error {
-	deferred := slices.DeleteFunc(slices.Clone(d.values), func(v *values) bool { return !v.deferred })
+	all := d.policyDiffers() && d.policy.ChangesValues
+	deferred := slices.DeleteFunc(slices.Clone(d.values), func(v *values) bool { return !v.deferred && !all })
 	if len(deferred) == 0 {
 		return nil
 	}
@@ -260,8 +262,10 @@ func (d *deploy) compareDeferred(ctx context.Context) error {
 		if err := cmp.Or(err, v.Refusal); err != nil {
 			return inDirectory(v.directory, err)
 		}
-		if !v.differ() {
-			d.report.values[v.directory].State = unchanged
+		line := d.report.values[v.directory]
+		line.State = unchanged
+		if v.differ() {
+			line.State = notApplied
 		}
 	}
 	return nil

@@ -26,6 +26,8 @@ type Plan struct {
 	Drift bool
 	Stamp edition.Stamp // for the next deploy to pass as earlier; may be zero
 
+	ChangesValues bool // it makes versions void, or lets void ones count again; CheckLosses sets it
+
 	file     policy.File
 	options  ApplyOptions
 	base     *acl.Signed // with which the rest of the run is checked
@@ -115,6 +117,8 @@ func (plan *Plan) CheckLosses(ctx context.Context, env *cli.Env) (deletes []stri
 	if err != nil {
 		return nil, err
 	}
+	l := rest.Losses
+	plan.ChangesValues = l.Values.Count+l.Undeleted.Count+l.Revived.Count+l.Displaced.Count > 0
 	return slices.Sorted(maps.Keys(rest.Leftovers)), nil
 }
 
