@@ -36,6 +36,7 @@ type Checkout struct {
 	stores     func() []*filesystem.ObjectStorage
 	ignores    map[string]*gitignore.Scope // by directory below top
 	trees      map[plumbing.Hash][]treeEntry
+	behind     map[ID]bool // the results of isBehind
 }
 
 // Find returns the nearest checkout that has a file or directory, and its name there, such as "infra/deploy.yaml" or ".". It follows
@@ -107,6 +108,7 @@ func open(top string) *Checkout {
 		format:    config.SHA1,
 		ignores:   map[string]*gitignore.Scope{},
 		trees:     map[plumbing.Hash][]treeEntry{},
+		behind:    map[ID]bool{},
 	}
 	readConfig(in.config, filepath.Join(in.commonDir, "config"), 0)
 	readConfig(in.config, filepath.Join(in.gitDir, "config.worktree"), 0)

@@ -40,10 +40,7 @@ func (c *Checkouts) Directory(name string) (*Directory, error) {
 
 // Omits reports whether a file or directory does not exist only because its checkout is sparse.
 func (c *Checkouts) Omits(name string) bool {
-	above, absent := filepath.Clean(name), ""
-	for isMissing(above) && above != filepath.Dir(above) {
-		above, absent = filepath.Dir(above), filepath.Join(filepath.Base(above), absent)
-	}
+	above, absent := nearestExisting(name)
 	in, above := c.Find(above)
 	if absent == "" || in == nil {
 		return false

@@ -65,6 +65,15 @@ func isMissing(name string) bool {
 	return isAbsent(err)
 }
 
+// nearestExisting splits a name into the part that exists, and the rest.
+func nearestExisting(name string) (above, absent string) {
+	above = filepath.Clean(name)
+	for isMissing(above) && above != filepath.Dir(above) {
+		above, absent = filepath.Dir(above), filepath.Join(filepath.Base(above), absent)
+	}
+	return above, absent
+}
+
 // from resolves a name that a file in a directory gives.
 func from(dir, name string) string {
 	if below, found := strings.CutPrefix(name, "~/"); found {

@@ -1,7 +1,9 @@
 package deploycmd
 
 import (
+	"cmp"
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -10,6 +12,7 @@ import (
 	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/servicesedit"
+	"syncagent/internal/record"
 )
 
 // The parts of a deploy file, as the output names them.
@@ -149,7 +152,21 @@ func (v *values) rehearse(ctx context.Context, s importer.Session, stored import
 	o := v.options
 	o.Differ = differ
 	v.Rehearsal, err = importer.Rehearse(ctx, s, v.Prefix, o, files, v.Dir, stored)
+	v.Refusal = cmp.Or(v.Refusal, v.checkSubmodules())
 	return err
+}
+
+// checkSubmodules refuses changes that come from an older checkout of a submodule. The record cannot tell: it knows only the commit
+// of the deploy file.
+func (v *values) checkSubmodules() error {
+	for _, c := range v.Changes {
+		stale := v.options.Git.StaleSubmodule(filepath.Join(v.Dir, record.Relative(v.Prefix, c.Path)))
+		if stale != "" {
+			return api.Errorf(api.CodePrecondition, "the submodule %s is behind the commit that its repository has for it", stale).
+				WithHint("run `git submodule update --init --recursive`; to deploy its older commit, `git add` the submodule")
+		}
+	}
+	return nil
 }
 
 // asSettings rewrites the flags in the hints of an import as the settings of a directory.
