@@ -164,7 +164,7 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 // force try it again, as after `services apply`.
 func (d *deploy) checkAdminKey(ctx context.Context, env *cli.Env) error {
 	needed := d.policyDiffers() || d.servicesDiffer()
-	refused := d.services != nil && d.services.Refused
+	refused := d.services != nil && d.services.Refused && !d.isOlder()
 	if !needed && !refused {
 		return nil
 	}

@@ -27,8 +27,8 @@ func (r *records) findLeft(ctx context.Context, env *cli.Env) (left leftBehind, 
 	var dropped []deployrecord.Value
 	var others, listed []string
 	for _, prefix := range outermost(deployrecord.Without(r.latest.Selects, r.checkout.Selects)) {
-		complete, err := listValues(ctx, env, prefix, func(v deployrecord.Value) {
-			if r.latest.Drops(v.Path, r.checkout.Selects) {
+		complete, err := listValues(ctx, env, prefix, func(v deployrecord.Value, isRegistration bool) {
+			if !isRegistration && r.latest.Drops(v.Path, r.checkout.Selects) { // a host that deploys may have both
 				dropped = append(dropped, v)
 			} else {
 				others = append(others, v.Path)
@@ -83,14 +83,14 @@ func outermost(all []deployrecord.Selection) (prefixes []string) {
 }
 
 // listValues calls fn for the values at and below a prefix. It reports whether the policy has hidden none of them.
-func listValues(ctx context.Context, env *cli.Env, prefix string, fn func(deployrecord.Value)) (complete bool, err error) {
+func listValues(ctx context.Context, env *cli.Env, prefix string, fn func(v deployrecord.Value, isRegistration bool)) (complete bool, err error) {
 	judge := func(gaps *apiv1.Gaps) error {
 		complete = !gaps.GetDenied() && gaps.GetNotReadable() == 0
 		return api.AwaitedError(prefix, gaps, true)
 	}
 	_, err = env.Agent().CheckedEntries(ctx, &apiv1.ListRequest{Prefix: prefix, Check: apiv1.Check_CHECK_ALL}, judge, func(e *apiv1.Entry) error {
 		version, _, err := record.ParseVersion(e.GetVersion())
-		fn(deployrecord.Value{Path: e.GetPath(), Author: e.GetAuthor(), Version: version})
+		fn(deployrecord.Value{Path: e.GetPath(), Author: e.GetAuthor(), Version: version}, e.GetRegistration())
 		return err
 	})
 	if code := api.CodeOf(err); code == api.CodeDenied || code == api.CodeBadPath { // a pattern may name what no path can

@@ -19,8 +19,7 @@ import (
 func (d *deploy) prepareRecord(ctx context.Context, may rights, signer *client.Client) error {
 	r := d.records
 	idle := !d.differs() && !d.publishes && !r.reselects()
-	older := r.relation() == deployrecord.Behind && !d.options.Overwrite
-	if idle && (r.checkout.Commit == "" || r.relation() == deployrecord.Same || older || r.denied != nil) {
+	if idle && (r.checkout.Commit == "" || r.relation() == deployrecord.Same || d.isOlder() || r.denied != nil) {
 		return nil
 	}
 	author, name, err := may.author(ctx)
@@ -43,6 +42,11 @@ func (d *deploy) prepareRecord(ctx context.Context, may rights, signer *client.C
 	}
 	d.recorder = next
 	return nil
+}
+
+// isOlder reports whether the run must write nothing, because its record would make an older commit the deployed one.
+func (d *deploy) isOlder() bool {
+	return d.records.relation() == deployrecord.Behind && !d.options.Overwrite
 }
 
 func (d *deploy) newRecord() deployrecord.Record {
