@@ -72,6 +72,9 @@ func newComparison(name string) (*comparison, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.Policy == "" && f.Services == "" && len(f.Directories) == 0 {
+		return nil, api.Errorf(api.CodeBadConfig, "%s: it names no policy, services file or directory", name).WithHint(fileHint)
+	}
 	if err := f.checkNotOmitted(); err != nil {
 		return nil, err
 	}

@@ -98,10 +98,7 @@ func inOneLine(err error) error {
 
 // complete checks the decoded file.
 func (f *file) complete() error {
-	switch {
-	case f.Policy == "" && f.Services == "" && len(f.Directories) == 0:
-		return errors.New("it names no policy, services file or directory")
-	case len(f.Directories) > maxDirectories:
+	if len(f.Directories) > maxDirectories {
 		return fmt.Errorf("%d directories, the limit is %d", len(f.Directories), maxDirectories)
 	}
 	if f.Name != "" {
