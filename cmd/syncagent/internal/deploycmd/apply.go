@@ -229,7 +229,7 @@ func (d *deploy) run(ctx context.Context) error {
 	return d.recorder.verify(ctx)
 }
 
-// splitChanges returns the write before the services, and the deletes that have to wait for them. A delete that makes room for a put,
+// splitChanges returns the write before the services, and the changes that have to wait for them. A delete that makes room for a put,
 // as when a file becomes a directory, cannot wait.
 func (d *deploy) splitChanges(ctx context.Context) (first, last step) {
 	var deletes []string
@@ -249,10 +249,10 @@ func (d *deploy) splitChanges(ctx context.Context) (first, last step) {
 	makesRoom := func(at string) bool {
 		return parents[at] || slices.ContainsFunc(parentsOf(at), func(dir string) bool { return puts[dir] })
 	}
-	waits := d.services.Needed(ctx, d.env, slices.DeleteFunc(deletes, makesRoom))
-	first = d.stepOf(func(c importer.Change) bool { return !waits[c.Path] })
-	last = d.stepOf(func(c importer.Change) bool { return waits[c.Path] })
-	return first, last
+	needed := d.services.Needed(ctx, d.env, slices.DeleteFunc(deletes, makesRoom))
+	occupied := d.services.Occupied()
+	waits := func(c importer.Change) bool { return needed[c.Path] || (c.Put != nil && occupied(c.Path)) }
+	return d.stepOf(func(c importer.Change) bool { return !waits(c) }), d.stepOf(waits)
 }
 
 func parentsOf(at string) (dirs []string) {
