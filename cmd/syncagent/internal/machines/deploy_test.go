@@ -171,7 +171,7 @@ func TestNoFileGoesBeforeItsReplacement(t *testing.T) {
 	r.write("texts/conf", `{{ key "word" }}`)
 	r.serve(mirror + ", templates: [{name: conf, source: /texts/conf, from_store: true, prefix: /texts, destination: 'SRV/app/conf', " + look + "}]")
 	for range 2 {
-		r.expect("apply --timeout 10s", cli.ExitReplicas, "template conf on b: no value at /texts/word", "^values .*/app +not applied")
+		r.expect("apply", cli.ExitReplicas, "template conf on b: no value at /texts/word", "^values .*/app +not applied")
 		r.allHave("static")
 	}
 	r.write("texts/word", "rendered")
