@@ -218,11 +218,8 @@ func (r *records) printNotes(env *cli.Env) {
 	if r.invalid != nil {
 		env.Warn("%s, which %s wrote, does not count: %v", r.name.Latest(), authorOf(r.entry), r.invalid)
 	}
-	switch r.relation() {
-	case deployrecord.Beside:
+	if r.relation() == deployrecord.Beside {
 		env.Note("the history of this checkout does not have the deployed commit %s", r.deployed())
-	case deployrecord.Behind:
-		env.Note("this checkout is behind the deployed commit %s", r.deployed())
 	}
 	if len(r.left.hidden) > 0 {
 		env.Warn("cannot tell whether values are left behind below %s, for lack of the right to read there", cli.Some(r.left.hidden))

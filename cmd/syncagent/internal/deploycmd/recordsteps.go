@@ -68,6 +68,9 @@ func (d *deploy) beginRecord(ctx context.Context) error {
 	if d.records.denied == nil || d.recorder == nil { // otherwise the new policy brings the right
 		d.records.printNotes(d.env)
 	}
+	if d.isOlder() {
+		d.env.Note("this checkout is behind the deployed commit %s", d.records.deployed())
+	}
 	if left := d.records.left.paths; len(left) > 0 {
 		d.env.Note("leaving %s in the store", api.Counted(len(left), "value"))
 	}
