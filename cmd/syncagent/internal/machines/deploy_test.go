@@ -247,7 +247,7 @@ func TestServicesApplySaysThatATemplateWaits(t *testing.T) {
 func TestPolicyLeavesATemplateItsValues(t *testing.T) {
 	testkit.Slow(t)
 	r := newRepository(t)
-	policy := regexp.MustCompile(`(?m)^@hosts +/ +rw$`).ReplaceAllString(r.policy, "a / rw") + "group @app b\n@app /syncagent/services read\n@app /app/text read\n"
+	policy := strings.Replace(r.policy, "b / rw\n", "", 1) + "group @app b\n@app /syncagent/services read\n@app /app/text read\n"
 	r.write("policy.txt", policy+"@app /app/used read\n@app /app/unused read")
 	r.write("services.yaml", fmt.Sprintf(`"@app": {templates: [{name: app, source: /app/text, from_store: true, prefix: /app, destination: '%s/rendered'}]}`, r.top))
 	r.write("app/text", `{{ key "used" }}`)
