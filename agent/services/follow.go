@@ -72,7 +72,7 @@ func Follow(ctx context.Context, env *Env, client *client.Client, log *slog.Logg
 		// A new host waits for its groups, so that its first fill has them. With any other error the mirror runs to report it.
 		waits := errors.Is(err, errNoAgent) || errors.Is(err, errNoMember)
 		if running == nil && !waits || running != nil && known && !slices.Equal(groups, running.groups) {
-			running, err = startFollower(ctx, env, client, mirrors.Setup{Log: log, Lock: locks, Paces: locks.paces}, groups, running)
+			running, err = startFollower(ctx, env, client, mirrors.Setup{Log: log, Lock: locks, Paces: locks.paces, Poll: env.Poll}, groups, running)
 			if err != nil {
 				return err
 			}

@@ -32,6 +32,9 @@ func IsStopped(ctx context.Context, unit string) (bool, error) {
 // stateWord returns what is-enabled or is-active prints. `systemctl show` would not do: it keeps the state of a unit file until the next
 // reload.
 func stateWord(ctx context.Context, verb, unit string) (string, error) {
+	if standIn, ok := ctx.Value(standInKey{}).(StandIn); ok {
+		return standIn([]string{verb, unit}), nil
+	}
 	out, err := exec.CommandContext(ctx, "systemctl", verb, unit).Output()
 	word := strings.TrimSpace(string(out))
 	if word == "" && err != nil { // most states come with an exit code

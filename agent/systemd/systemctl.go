@@ -13,6 +13,9 @@ import (
 
 // Ctl runs systemctl, and returns its output.
 func Ctl(ctx context.Context, args ...string) (string, error) {
+	if standIn, ok := ctx.Value(standInKey{}).(StandIn); ok {
+		return standIn(args), nil
+	}
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
 		return "", api.Errorf("no_systemd", "there is no systemd here, which services need")
