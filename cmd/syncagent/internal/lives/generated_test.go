@@ -35,7 +35,7 @@ import (
 // order of goroutines. So a seed that failed may need some runs to fail again.
 
 var (
-	firstSeed     = flag.Uint64("seed", 0, "the first seed of the generated deploys; 0: that of SYNCAGENT_TEST_SEED")
+	firstSeed     = flag.Uint64("seed", 0, "the first seed of the generated deploys and commits; 0: that of SYNCAGENT_TEST_SEED")
 	seedCount     = flag.Uint64("seeds", 2, "number of seeds of the generated deploys")
 	deployFeature = flag.String("deploys.with", "", "skip the generated fleets that have no feature with this in its name")
 	deployStop    = flag.Bool("deploys.stop", false, "end the generated deploys at the first seed that fails")
