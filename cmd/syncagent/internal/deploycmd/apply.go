@@ -128,6 +128,7 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	if err := d.compareValues(ctx, writer.SessionOf(env.Aside(&d.remarks), signer), nil); err != nil {
 		return err
 	}
+	d.findLeftInUse(ctx, env)
 	if err := d.records.refusal(d.differs(), o.Overwrite, o.leaveBehind); err != nil {
 		return err
 	}

@@ -20,6 +20,14 @@ type leftBehind struct {
 	paths   []string
 	deletes []string // commands that delete them, and nothing else
 	hidden  []string // prefixes that may have more of them, and that the caller may not read in full
+	inUse   bool     // a running service needs one of them until the commit is in force
+}
+
+// findLeftInUse sets inUse of the values that are left behind. It follows the comparison of the services.
+func (c *comparison) findLeftInUse(ctx context.Context, env *cli.Env) {
+	left := &c.records.left
+	needed := c.services.Needed(ctx, env, left.paths)
+	left.inUse = slices.ContainsFunc(left.paths, func(at string) bool { return needed[at] })
 }
 
 // findLeft lists the selections that the deploy file has changed or lost. It asks the agent nothing if there are none.
@@ -117,7 +125,11 @@ func (r *records) leftError() error {
 	if len(commands) > maxDeletes {
 		commands = append(commands[:maxDeletes:maxDeletes], fmt.Sprintf("and %d more; `syncagent plan` lists all paths", len(commands)-maxDeletes))
 	}
-	hint := "delete them:\n  " + strings.Join(commands, "\n  ") + "\nor leave them in the store: `syncagent apply --leave-behind`"
+	deletes := "delete them:\n  " + strings.Join(commands, "\n  ")
+	hint := deletes + "\nor leave them in the store: `syncagent apply --leave-behind`"
+	if r.left.inUse {
+		hint = "services need them until this commit is in force, so first run `syncagent apply --leave-behind`\nafterwards you can " + deletes
+	}
 	if relation := r.relation(); r.latest.File != r.path || relation == deployrecord.Unknown || relation == deployrecord.Beside {
 		hint += fmt.Sprintf("\nif they belong to another repository or deploy file with the name %s, set another `name` in this one", r.name)
 	}

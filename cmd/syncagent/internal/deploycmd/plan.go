@@ -85,6 +85,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) er
 		out.print(partValues, map[string]string{"part": partValues, "path": at, "change": "left_behind"}, "left behind "+at)
 	}
 	c.records.printNotes(env)
+	c.findLeftInUse(ctx, env)
 	if err := c.records.refusal(c.differs(), o.Overwrite, o.leaveBehind); err != nil {
 		c.refusals = slices.Insert(c.refusals, 0, err)
 	}
