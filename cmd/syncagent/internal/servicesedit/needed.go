@@ -1,6 +1,7 @@
 package servicesedit
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"path/filepath"
@@ -24,6 +25,25 @@ type transition struct {
 
 // transitions yields how each host gets from what it runs to the file. Hosts with the same services share their transition.
 func (c *comparison) transitions() iter.Seq2[services.Host, *transition] {
+	return c.transitionsFrom(c.running.on)
+}
+
+// possibleTransitions returns the distinct transitions that hosts may have to make. A file that is published but not running yet counts
+// too, because a host may switch to it at any time.
+func (c *comparison) possibleTransitions() (all []*transition) {
+	accepted := c.running.accepted()
+	coming := func(h services.Host) *services.Signed { return cmp.Or(accepted, c.running.on(h)) }
+	for _, fileOn := range []func(services.Host) *services.Signed{c.running.on, coming} {
+		for _, t := range c.transitionsFrom(fileOn) {
+			if !slices.Contains(all, t) {
+				all = append(all, t)
+			}
+		}
+	}
+	return all
+}
+
+func (c *comparison) transitionsFrom(fileOn func(services.Host) *services.Signed) iter.Seq2[services.Host, *transition] {
 	return func(yield func(services.Host, *transition) bool) {
 		present := map[record.PublicKey]services.Host{}
 		for _, h := range c.running.hosts {
@@ -31,7 +51,7 @@ func (c *comparison) transitions() iter.Seq2[services.Host, *transition] {
 		}
 		old, next, known := signedRoles{}, rolesOf(&c.file), map[[2]*role]*transition{}
 		for _, h := range services.HostsOf(c.policy) {
-			pair := [2]*role{old.of(c.running.on(h), present[h.Key]), next.of(h)}
+			pair := [2]*role{old.of(fileOn(h), present[h.Key]), next.of(h)}
 			if known[pair] == nil {
 				edits := slices.DeleteFunc(editsOf(pair[0].services, pair[1].services), func(e edit) bool { return e.title() == "" })
 				known[pair] = &transition{pair[0].services, pair[1].services, edits}
@@ -49,14 +69,11 @@ func (p *Plan) Needed(ctx context.Context, env *cli.Env, paths []string) map[str
 	if p == nil || len(paths) == 0 {
 		return nil
 	}
-	all := map[*transition]bool{}
-	for _, t := range p.compared.transitions() {
-		all[t] = true
-	}
+	all := p.compared.possibleTransitions()
 	needed, unsure := map[string]bool{}, []string{}
 	for _, path := range paths {
 		mayRender := false
-		for t := range all {
+		for _, t := range all {
 			needed[path] = needed[path] || t.needs(path)
 			mayRender = mayRender || t.mayRender(path)
 		}

@@ -11,11 +11,7 @@ import (
 func (p *Plan) Occupied() func(path string) bool {
 	var all []*transition
 	if p != nil {
-		for _, t := range p.compared.transitions() {
-			if !slices.Contains(all, t) {
-				all = append(all, t)
-			}
-		}
+		all = p.compared.possibleTransitions()
 	}
 	return func(path string) bool {
 		return slices.ContainsFunc(all, func(t *transition) bool { return t.occupies(path) })
