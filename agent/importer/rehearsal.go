@@ -41,6 +41,7 @@ func Rehearse(ctx context.Context, s Session, prefix string, o Options, files co
 	defer i.Close()
 	r := &Rehearsal{selection: i.Selection, wanted: map[string]shown{}}
 	i.stored, i.rehearsal = &stored, r
+	i.modes.AsksAll = stored.values != nil // a path without a value may have an erased one, whose mode nobody knows
 	if err := i.Copy(ctx, Directory(files, true)); err != nil {
 		return Rehearsal{}, err
 	}
