@@ -67,6 +67,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		return err
 	}
 	c.confirm(o.Loss.Yes())
+	c.writeFlags = o.write.QuotedKeyFlag() + writer.SessionOf(env, nil).Flags.Agent
 	d := &deploy{comparison: c, options: o, env: env, written: map[string]string{}}
 	var messages bytes.Buffer // the steps of the policy and the services print their own again
 	if err := d.check(ctx, env.Aside(&messages)); err != nil {
@@ -128,8 +129,7 @@ func (d *deploy) check(ctx context.Context, env *cli.Env) error {
 	if err := d.compareValues(ctx, writer.SessionOf(env.Aside(&d.remarks), signer), nil); err != nil {
 		return err
 	}
-	d.findLeftInUse(ctx, env)
-	if err := d.records.refusal(d.differs(), o.Overwrite, o.leaveBehind); err != nil {
+	if err := d.checkRecord(ctx, env, o.Overwrite, o.leaveBehind); err != nil {
 		return err
 	}
 	if err := cmp.Or(slices.Concat(d.outdated, d.refusals)...); err != nil {

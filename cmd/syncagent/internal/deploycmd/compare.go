@@ -36,6 +36,8 @@ type comparison struct {
 
 	agentRule bool // the agent's host signs the writes, and no policy file would miss a rule that lets it publish the services
 
+	writeFlags string // lead a suggested write to the same fleet
+
 	drifts   []drift
 	stamps   deployrecord.Files // of the files that ask for nothing
 	outdated []error            // parts that would undo changes which they have not seen

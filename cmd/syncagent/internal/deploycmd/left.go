@@ -17,36 +17,28 @@ import (
 // leftBehind has the values that earlier runs wrote, and that the deploy file no longer selects. Apply never deletes them, because only
 // records name them, and a record can be forged.
 type leftBehind struct {
-	paths   []string
-	deletes []string // commands that delete them, and nothing else
-	hidden  []string // prefixes that may have more of them, and that the caller may not read in full
-	inUse   bool     // a running service needs one of them until the commit is in force
-}
-
-// findLeftInUse sets inUse of the values that are left behind. It follows the comparison of the services.
-func (c *comparison) findLeftInUse(ctx context.Context, env *cli.Env) {
-	left := &c.records.left
-	needed := c.services.Needed(ctx, env, left.paths)
-	left.inUse = slices.ContainsFunc(left.paths, func(at string) bool { return needed[at] })
+	paths  []string
+	others []string // the other paths below listed
+	listed []string // prefixes that the caller has read in full
+	hidden []string // prefixes that may have more of them, and that the caller may not read in full
 }
 
 // findLeft lists the selections that the deploy file has changed or lost. It asks the agent nothing if there are none.
 func (r *records) findLeft(ctx context.Context, env *cli.Env) (left leftBehind, err error) {
 	var dropped []deployrecord.Value
-	var others, listed []string
 	for _, prefix := range outermost(deployrecord.Without(r.latest.Selects, r.checkout.Selects)) {
 		complete, err := listValues(ctx, env, prefix, func(v deployrecord.Value, isRegistration bool) {
 			if !isRegistration && r.latest.Drops(v.Path, r.checkout.Selects) { // a host that deploys may have both
 				dropped = append(dropped, v)
 			} else {
-				others = append(others, v.Path)
+				left.others = append(left.others, v.Path)
 			}
 		})
 		switch {
 		case err != nil:
 			return left, err
 		case complete:
-			listed = append(listed, prefix)
+			left.listed = append(left.listed, prefix)
 		default:
 			left.hidden = append(left.hidden, prefix)
 		}
@@ -62,15 +54,8 @@ func (r *records) findLeft(ctx context.Context, env *cli.Env) (left leftBehind, 
 		if byAuthor[v.Author].Vouches(v) {
 			left.paths = append(left.paths, v.Path)
 		} else {
-			others = append(others, v.Path)
+			left.others = append(left.others, v.Path)
 		}
-	}
-	trees, single := deployrecord.Trees(left.paths, others, listed)
-	for _, prefix := range trees {
-		left.deletes = append(left.deletes, "syncagent rm -r "+shell.Quote(prefix)+r.agentFlags)
-	}
-	for _, at := range single {
-		left.deletes = append(left.deletes, "syncagent rm "+shell.Quote(at)+r.agentFlags)
 	}
 	return left, nil
 }
@@ -120,15 +105,37 @@ func (r *records) lastBy(ctx context.Context, env *cli.Env, author string) (depl
 // maxDeletes limits the commands in one hint.
 const maxDeletes = 20
 
-func (r *records) leftError() error {
-	commands := r.left.deletes
+// deletes returns the lines of a hint with commands that delete the values, and nothing else, even after a run has written some paths.
+func (l leftBehind) deletes(written []string, flags string) string {
+	var commands []string
+	trees, single := deployrecord.Trees(l.paths, slices.Concat(l.others, written), l.listed)
+	for _, prefix := range trees {
+		commands = append(commands, "syncagent rm -r "+shell.Quote(prefix)+flags)
+	}
+	for _, at := range single {
+		commands = append(commands, "syncagent rm "+shell.Quote(at)+flags)
+	}
 	if len(commands) > maxDeletes {
 		commands = append(commands[:maxDeletes:maxDeletes], fmt.Sprintf("and %d more; `syncagent plan` lists all paths", len(commands)-maxDeletes))
 	}
-	deletes := "delete them:\n  " + strings.Join(commands, "\n  ")
-	hint := deletes + "\nor leave them in the store: `syncagent apply --leave-behind`"
-	if r.left.inUse {
-		hint = "services need them until this commit is in force, so first run `syncagent apply --leave-behind`\nafterwards you can " + deletes
+	return "  " + strings.Join(commands, "\n  ")
+}
+
+// leftError names both ways out, in an order that takes no file from a host before its replacement is there.
+func (c *comparison) leftError(ctx context.Context, env *cli.Env) error {
+	r := c.records
+	var written []string
+	for _, v := range c.values {
+		written = append(written, v.Paths()...)
+	}
+	deletes := r.left.deletes(written, c.writeFlags)
+	hint := "delete them:\n" + deletes + "\nor leave them in the store: `syncagent apply --leave-behind`"
+	needed := c.services.Needed(ctx, env, r.left.paths)
+	switch {
+	case slices.ContainsFunc(r.left.paths, func(at string) bool { return needed[at] }):
+		hint = "services need them until this commit is in force, so first run `syncagent apply --leave-behind`\nafterwards you can delete them:\n" + deletes
+	case len(written) > 0:
+		hint += "\nhosts lose deleted files at once; to rename files in one write, keep both names in `include` for one commit"
 	}
 	if relation := r.relation(); r.latest.File != r.path || relation == deployrecord.Unknown || relation == deployrecord.Beside {
 		hint += fmt.Sprintf("\nif they belong to another repository or deploy file with the name %s, set another `name` in this one", r.name)

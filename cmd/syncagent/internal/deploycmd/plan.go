@@ -56,6 +56,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) er
 		return err
 	}
 	c.confirm(o.Loss.Yes())
+	c.writeFlags = flagsWithoutKey(env)
 	out := &planPrinter{env: env}
 	if err := c.records.read(ctx, env); err != nil {
 		return err
@@ -85,8 +86,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) er
 		out.print(partValues, map[string]string{"part": partValues, "path": at, "change": "left_behind"}, "left behind "+at)
 	}
 	c.records.printNotes(env)
-	c.findLeftInUse(ctx, env)
-	if err := c.records.refusal(c.differs(), o.Overwrite, o.leaveBehind); err != nil {
+	if err := c.checkRecord(ctx, env, o.Overwrite, o.leaveBehind); err != nil {
 		c.refusals = slices.Insert(c.refusals, 0, err)
 	}
 	refusing, err := c.findRefusals(ctx, env)
@@ -104,6 +104,13 @@ func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) er
 	out.result(reloads, slices.Concat(c.outdated, c.refusals))
 	c.warnOfDrift(env)
 	return c.verdict(env, out.parts)
+}
+
+// flagsWithoutKey returns the flags that lead to the same agent. They leave out the key of a plan, which is not meant to write.
+func flagsWithoutKey(env *cli.Env) string {
+	other := env.Aside(io.Discard)
+	other.Server.Cert, other.Server.Key = "", ""
+	return writer.SessionOf(other, nil).Flags.Agent
 }
 
 // compareLosses notes why apply would refuse the new policy for the sake of values, if the caller may read them all.

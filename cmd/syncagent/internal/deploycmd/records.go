@@ -13,7 +13,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/deployrecord"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/git"
 	"syncagent/internal/text/shell"
@@ -34,8 +33,6 @@ type records struct {
 	denied  error               // why the caller cannot read the records
 	invalid error               // why entry is no record
 	left    leftBehind
-
-	agentFlags string // lead a suggested command to the same fleet
 }
 
 // newRecords asks git about a deploy file.
@@ -95,7 +92,7 @@ func asTexts(commits []git.ID) (texts []string) {
 // read fetches the latest record, and finds the values that this run would leave behind. A lack of rights only sets denied.
 func (r *records) read(ctx context.Context, env *cli.Env) (err error) {
 	r.catchUp(ctx, env)
-	r.denied, r.agentFlags = nil, writer.SessionOf(env, nil).Flags.Agent
+	r.denied = nil
 	r.entry, err = readEntry(ctx, env, r.name.Latest())
 	if api.CodeOf(err) == api.CodeDenied {
 		r.denied = err
@@ -184,18 +181,18 @@ func (r *records) reselects() bool {
 	return !r.latest.Version.IsZero() && len(deployrecord.Without(was, is))+len(deployrecord.Without(is, was)) > 0
 }
 
-// refusal returns why the latest record forbids a run, or nil. Differs says that the run would write one of its parts. An older
-// checkout that changes nothing undoes nothing, so it passes.
-func (r *records) refusal(differs, overwrite, leaveBehind bool) error {
+// checkRecord returns why the latest record forbids a run, or nil. An older checkout that changes nothing undoes nothing, so it passes.
+func (c *comparison) checkRecord(ctx context.Context, env *cli.Env, overwrite, leaveBehind bool) error {
+	r := c.records
 	switch {
 	case r.relation() == deployrecord.Foreign:
 		return api.Errorf(api.CodePrecondition, "two repositories have the name %s: the other one has deployed %s", r.name, r.deployed()).
-			WithHint("set another `name` in the deploy file\nif this repository replaces the other one, run `syncagent rm %s%s`", shell.Quote(r.name.Latest()), r.agentFlags)
-	case r.relation() == deployrecord.Behind && !overwrite && (differs || r.reselects()):
+			WithHint("set another `name` in the deploy file\nif this repository replaces the other one, run `syncagent rm %s%s`", shell.Quote(r.name.Latest()), c.writeFlags)
+	case r.relation() == deployrecord.Behind && !overwrite && (c.differs() || r.reselects()):
 		return api.Errorf(api.CodePrecondition, "this checkout, at %.12s, is behind the deployed commit %s", r.checkout.Commit, r.deployed()).
 			WithHint("run `git pull`; to take a commit back, use `git revert`\n`syncagent apply --overwrite` deploys the older commit anyway")
 	case len(r.left.paths) > 0 && !leaveBehind:
-		return r.leftError()
+		return c.leftError(ctx, env)
 	}
 	return nil
 }

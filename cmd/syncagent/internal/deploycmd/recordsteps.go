@@ -96,7 +96,7 @@ func (d *deploy) recordPolicy(ctx context.Context) error {
 		for api.CodeOf(err) == api.CodeNotArrived && time.Now().Before(deadline) && pause.For(ctx, arrivalPoll) {
 			err = r.read(ctx, d.env)
 		}
-		if err := cmp.Or(err, r.denied, r.refusal(true, d.options.Overwrite, d.options.leaveBehind)); err != nil {
+		if err := cmp.Or(err, r.denied, d.checkRecord(ctx, d.env, d.options.Overwrite, d.options.leaveBehind)); err != nil {
 			return err
 		}
 	}
