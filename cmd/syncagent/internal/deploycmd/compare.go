@@ -107,7 +107,7 @@ func (c *comparison) defers(prefixes ...string) bool {
 
 func (c *comparison) note(outdated, refusal error) {
 	if outdated != nil {
-		c.outdated = append(c.outdated, outdated)
+		c.outdated = append(c.outdated, c.withSave(outdated))
 	}
 	if refusal != nil {
 		c.refusals = append(c.refusals, refusal)

@@ -3,6 +3,7 @@ package deploycmd
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"syncagent/agent/api"
 	"syncagent/agent/services"
@@ -23,6 +24,15 @@ func (c *comparison) warnOfDrift(env *cli.Env) {
 	if len(c.drifts) > 0 {
 		env.Hint("`syncagent save %s` takes the drift into the repository, and `syncagent apply --overwrite` undoes it", shell.Quote(c.name))
 	}
+}
+
+// withSave replaces the first hint about an outdated file, which suggests a copy of the signed text. A repository gets its files from save.
+func (c *comparison) withSave(outdated error) error {
+	e := api.ErrorOf(outdated)
+	_, rest, _ := strings.Cut(e.Hint, "\n")
+	hint := "to keep these changes, commit your edit, run `syncagent save " + shell.Quote(c.name) + " --overwrite`, and take the edit back from `git diff`\n" +
+		"`syncagent apply --overwrite` undoes them\n" + rest
+	return e.WithHint("%s", strings.TrimSpace(hint))
 }
 
 func (c *comparison) hasDrifted(part string) bool {
