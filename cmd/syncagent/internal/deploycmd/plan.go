@@ -74,9 +74,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) er
 		out.services(c.Services, c.services)
 	}
 	if c.hasDrifted(partServices) {
-		// A file that no longer fits the policy has no plan, and its drift no details.
-		plan, _ := servicesedit.NewPlan(ctx, env.Aside(io.Discard), c.Services, servicesedit.Run{})
-		out.changes(cmp.Or(plan, &servicesedit.Plan{}).Changes)
+		out.changes(servicesedit.DriftOf(ctx, env.Aside(io.Discard), c.Services))
 		out.drift(partServices)
 	}
 	if err := c.compareValues(ctx, writer.SessionOf(env, env.Agent()), valuediff.DifferTo(env, out.value)); err != nil {

@@ -126,6 +126,18 @@ func TestApplyWaitsForAHostThatJoinsAGroup(t *testing.T) {
 	r.allHave("one")
 }
 
+func TestPlanShowsDriftThatHostsDoNotRunYet(t *testing.T) {
+	testkit.Slow(t)
+	r := newRepository(t)
+	r.commit("@app", "one", "one")
+	r.expect("apply", cli.ExitOK)
+	_, shown := r.hosts[0].run("", "services", "show")
+	if code, says := r.hosts[0].run(strings.Replace(shown, "-q one", "-q two", 1), "services", "apply", "-", "--wait=all"); code != cli.ExitReplicas {
+		t.Fatalf("exit code %d, want a refusal:\n%s", code, says)
+	}
+	r.expect("plan", cli.ExitDiffers, "@app: change mirror app", "this is drift")
+}
+
 // serve gives all hosts some services. SRV stands for a directory of each host.
 func (r repository) serve(entries string) {
 	r.write("policy.txt", r.policy+"group @app a b\n@app /syncagent/services read")

@@ -86,13 +86,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 	c.warn(ctx, quiet, run)
 	for _, group := range c.groups {
 		p.Paths = append(p.Paths, services.PathOf(group))
-		for _, running := range c.running.of(group) {
-			before, _ := running.File() // after an error the hosts run none of them
-			for _, e := range editsOf(before.Of(group), c.file.Of(group)) {
-				p.add(group, e)
-			}
-		}
-		p.addRegistrations(group)
+		p.addGroup(group)
 	}
 	if run.Policy != nil {
 		present, err := env.Policy(ctx)
@@ -105,6 +99,32 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		p.Stranded = c.strandedFacts()
 	}
 	return p, nil
+}
+
+// DriftOf returns what a file would change in the newest published one, whether or not the hosts run that yet. A file that no longer fits
+// the policy has no changes.
+func DriftOf(ctx context.Context, env *cli.Env, name string) []Change {
+	c, err := compare(ctx, env, name, env, false)
+	if err != nil {
+		return nil
+	}
+	c.running = runningFiles{newest: c.running.newest}
+	p := &Plan{compared: c}
+	for _, group := range c.groups {
+		p.addGroup(group)
+	}
+	return p.Changes
+}
+
+func (p *Plan) addGroup(group string) {
+	c := p.compared
+	for _, running := range c.running.of(group) {
+		before, _ := running.File() // after an error the hosts run none of them
+		for _, e := range editsOf(before.Of(group), c.file.Of(group)) {
+			p.add(group, e)
+		}
+	}
+	p.addRegistrations(group)
 }
 
 // rulesForServices returns the rules without which hosts would refuse the entries that the file adds or changes, or could not run
