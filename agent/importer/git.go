@@ -93,7 +93,8 @@ func (i *Importer) LeftOutUnfetched() bool { return i.unlike.lacking.Count > 0 }
 // files or CRLF, so those lines name its settings.
 func (i *Importer) gitHints() (hints string) {
 	for _, path := range i.unlike.empty.First {
-		hints += "\nto delete what is stored below " + path + ", remove the empty directory, or run `syncagent rm -r " + shell.Quote(path) + i.Flags.Agent + "`"
+		quotedWords := shell.Quote(path) + i.Flags.Agent
+		hints += "\nto delete what is stored below " + path + ", remove the empty directory, or run `syncagent rm -r " + quotedWords + "`"
 	}
 	for _, path := range slices.Concat(i.unlike.empty.First, i.unlike.lacking.First) {
 		hints += "\nto keep what is stored at " + path + " on purpose, add --exclude " + i.quotedPattern(path)

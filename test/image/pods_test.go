@@ -216,7 +216,7 @@ func TestFirstNodeOfAFleet(t *testing.T) {
 		return nil
 	}
 	process.Eventually(t, func() error {
-		if _, said, code := c.Run("put", "/certs/tls.crt", "alone"); code != 0 {
+		if _, said, code := c.Run("put", "/certs/tls.crt", "alone", "--mode", "default"); code != 0 {
 			return errors.New(said)
 		}
 		return nil

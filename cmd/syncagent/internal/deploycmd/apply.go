@@ -67,7 +67,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 		return err
 	}
 	c.confirm(o.Loss.Yes())
-	c.writeFlags = o.write.QuotedKeyFlag() + writer.SessionOf(env, nil).Flags.Agent
+	c.quotedFlags = o.write.QuotedKeyFlag() + writer.SessionOf(env, nil).Flags.Agent
 	d := &deploy{comparison: c, options: o, env: env, written: map[string]string{}}
 	var messages bytes.Buffer // the steps of the policy and the services print their own again
 	if err := d.check(ctx, env.Aside(&messages)); err != nil {

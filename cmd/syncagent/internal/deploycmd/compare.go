@@ -36,7 +36,7 @@ type comparison struct {
 
 	agentRule bool // the agent's host signs the writes, and no policy file would miss a rule that lets it publish the services
 
-	writeFlags string // lead a suggested write to the same fleet
+	quotedFlags string // lead a suggested write to the same fleet
 
 	drifts   []drift
 	stamps   deployrecord.Files // of the files that ask for nothing

@@ -106,14 +106,14 @@ func (r *records) lastBy(ctx context.Context, env *cli.Env, author string) (depl
 const maxDeletes = 20
 
 // deletes returns the lines of a hint with commands that delete the values, and nothing else, even after a run has written some paths.
-func (l leftBehind) deletes(written []string, flags string) string {
+func (l leftBehind) deletes(written []string, quotedFlags string) string {
 	var commands []string
 	trees, single := deployrecord.Trees(l.paths, slices.Concat(l.others, written), l.listed)
 	for _, prefix := range trees {
-		commands = append(commands, "syncagent rm -r "+shell.Quote(prefix)+flags)
+		commands = append(commands, "syncagent rm -r "+shell.Quote(prefix)+quotedFlags)
 	}
 	for _, at := range single {
-		commands = append(commands, "syncagent rm "+shell.Quote(at)+flags)
+		commands = append(commands, "syncagent rm "+shell.Quote(at)+quotedFlags)
 	}
 	if len(commands) > maxDeletes {
 		commands = append(commands[:maxDeletes:maxDeletes], fmt.Sprintf("and %d more; `syncagent plan` lists all paths", len(commands)-maxDeletes))
@@ -128,7 +128,7 @@ func (c *comparison) leftError(ctx context.Context, env *cli.Env) error {
 	for _, v := range c.values {
 		written = append(written, v.Paths()...)
 	}
-	deletes := r.left.deletes(written, c.writeFlags)
+	deletes := r.left.deletes(written, c.quotedFlags)
 	hint := "delete them:\n" + deletes + "\nor leave them in the store: `syncagent apply --leave-behind`"
 	needed := c.services.Needed(ctx, env, r.left.paths)
 	switch {

@@ -56,7 +56,7 @@ func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) er
 		return err
 	}
 	c.confirm(o.Loss.Yes())
-	c.writeFlags = flagsWithoutKey(env)
+	c.quotedFlags = flagsWithoutKey(env)
 	out := &planPrinter{env: env}
 	if err := c.records.read(ctx, env); err != nil {
 		return err

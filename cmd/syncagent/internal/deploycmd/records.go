@@ -187,7 +187,7 @@ func (c *comparison) checkRecord(ctx context.Context, env *cli.Env, overwrite, l
 	switch {
 	case r.relation() == deployrecord.Foreign:
 		return api.Errorf(api.CodePrecondition, "two repositories have the name %s: the other one has deployed %s", r.name, r.deployed()).
-			WithHint("set another `name` in the deploy file\nif this repository replaces the other one, run `syncagent rm %s%s`", shell.Quote(r.name.Latest()), c.writeFlags)
+			WithHint("set another `name` in the deploy file\nif this repository replaces the other one, run `syncagent rm %s%s`", shell.Quote(r.name.Latest()), c.quotedFlags)
 	case r.relation() == deployrecord.Behind && !overwrite && (c.differs() || r.reselects()):
 		return api.Errorf(api.CodePrecondition, "this checkout, at %.12s, is behind the deployed commit %s", r.checkout.Commit, r.deployed()).
 			WithHint("run `git pull`; to take a commit back, use `git revert`\n`syncagent apply --overwrite` deploys the older commit anyway")

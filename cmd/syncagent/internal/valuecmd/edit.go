@@ -54,7 +54,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if err := w.CheckRights(ctx, path); api.CodeOf(err) == api.CodeDenied { // other errors may pass while the user types
 		return err
 	}
-	flag := "" // that a put needs to write the text
+	quotedFlag := "" // that a put needs to write the text
 	d, err := editor.Open(env, editor.Text{
 		Title:      path,
 		FileName:   filepath.Base(path),
@@ -63,7 +63,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 		ForScripts: "syncagent put PATH @FILE --if-version V",
 		IfEmptied:  "to store an empty value: syncagent put " + shell.Quote(path) + " ''",
 		Writes: func(quotedFile string) string { // by a pipe, or a new value would get the private mode of the file
-			return "cat " + quotedFile + " | syncagent put " + shell.Quote(path) + " -" + flag
+			return "cat " + quotedFile + " | syncagent put " + shell.Quote(path) + " -" + quotedFlag
 		},
 	})
 	if err != nil {
@@ -76,7 +76,7 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	changed, err := d.Save(ctx, func() error {
 		err := saveDraft(ctx, env, w, path, opened, d)
 		if api.CodeOf(err) == api.CodeModeUnknown {
-			flag = modeFlagFor(d.File)
+			quotedFlag = modeFlagFor(d.File)
 		}
 		return err
 	})
