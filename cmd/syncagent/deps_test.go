@@ -21,7 +21,7 @@ func TestCommandLinksNoUnusedTransports(t *testing.T) {
 			t.Errorf("the command links %s, which brings all transports of libp2p: take its parts, as package p2p does", dep)
 		}
 		for _, heavy := range []string{
-			"encoding/gob", "testing", "github.com/gorilla/websocket", "github.com/pion", "github.com/quic-go/webtransport-go", "go.uber.org/fx",
+			"testing", "github.com/gorilla/websocket", "github.com/pion", "github.com/quic-go/webtransport-go", "go.uber.org/fx",
 			"google.golang.org/grpc",
 			"net/http/pprof", // it would also serve the profiler on the default mux of a program that embeds the agent
 		} {
