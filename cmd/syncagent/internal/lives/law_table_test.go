@@ -431,4 +431,4 @@ func joinsWithOutput(tr *trial, r result) error {
 	return exits("subject", "join "+r.stdout+" --dir $D/new --name other --listen /ip4/127.0.0.1/tcp/7424", cli.ExitOK)(tr, r)
 }
 
-var deploysInput = writes("deploy", "directories: [{dir: in, prefix: $P}]")
+var deploysInput = writes("deploy", "name: $CLIENT\ndirectories: [{dir: in, prefix: $P}]")
