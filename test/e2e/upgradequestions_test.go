@@ -73,7 +73,7 @@ func TestUpgradeKeepsTheAnswersOfAHost(t *testing.T) {
 			for as, ask := range asks {
 				process.Eventually(t, func() error { // the mirrors may be starting
 					answer, err := ask(t.Context(), key, q)
-					got := duration.ReplaceAllString(answer.String(), "")
+					got := mayDiffer.ReplaceAllString(answer.String(), "")
 					if err != nil || !strings.Contains(got, e.answerHas) || (first[e.question] != "" && got != first[e.question]) {
 						return fmt.Errorf("%s, asked by %s: %s\ngot {%s}, %v\nat first {%s}", program, as, e.question, got, err, first[e.question])
 					}
@@ -85,7 +85,8 @@ func TestUpgradeKeepsTheAnswersOfAHost(t *testing.T) {
 	}
 }
 
-var duration = regexp.MustCompile(` *for_ms:\d+`)
+// mayDiffer matches a duration, and a field that 0.10.0 does not have.
+var mayDiffer = regexp.MustCompile(` *(for_ms:\d+|recognised:false)`)
 
 // escaped returns bytes as the text format of protobuf has them in a string.
 func escaped(raw []byte) (text string) {

@@ -17,7 +17,7 @@ import (
 
 // ofHosts are the commands that only the program for Linux has.
 var ofHosts = strings.Fields(`agent apply backup cert compact config doctor init join leave mirror peers plan playground registrations reload
-	render restore-backup rollout services status`)
+	render restore-backup rollout save services status`)
 
 // Add builds the command tree of the client.
 func Add(env *cli.Env, root *cobra.Command) {
