@@ -163,7 +163,7 @@ func (r *recorder) writeWith(ctx context.Context, w *writer.Writer, changes []im
 // checkLatest fails if another run has stored a record since this one last looked. It guards the writes that cannot hold the record.
 func (r *recorder) checkLatest(ctx context.Context) error {
 	if r.denied != nil {
-		return nil
+		return nil //nolint:nilerr // the records become readable with the new policy, and are checked then
 	}
 	entry, err := r.env.Newest(ctx, r.name.Latest())
 	if err != nil {

@@ -20,7 +20,7 @@ func (d *deploy) prepareRecord(ctx context.Context, may rights, signer *client.C
 	r := d.records
 	idle := !d.differs() && !d.publishes && !r.reselects()
 	if idle && (r.checkout.Commit == "" || r.relation() == deployrecord.Same || d.isOlder() || r.denied != nil) {
-		return nil
+		return nil //nolint:nilerr // a run that changes nothing needs no right to the records
 	}
 	author, name, err := may.author(ctx)
 	if err != nil {
