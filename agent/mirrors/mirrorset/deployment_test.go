@@ -280,6 +280,7 @@ func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
 		d.start("10s")
 		for _, logo := range []string{"new", "bad"} {
 			d.replace(2, 4)
+			d.pass(simSettle / 2) // otherwise the random order of the waves decides which host is still probing
 			w.beginRollout(logo)
 			d.replace(6+d.extra, 5+d.extra)
 			snap, err := w.store.Snapshot()
