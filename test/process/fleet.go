@@ -193,6 +193,9 @@ func Equal(hosts ...*Host) error {
 		if err != nil {
 			return err
 		}
+		if s.NotSynced {
+			return fmt.Errorf("%s has not finished its first sync", h.Name)
+		}
 		if i == 0 {
 			view = s.ViewDigest
 		}
