@@ -19,8 +19,8 @@ func TestCommandsDoNotInheritTheTimerSlack(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
+	dir := t.TempDir() // before the host, so that it is removed after the agent has ended
 	h := process.NewFleet(t, "a").Hosts[0]
-	dir := t.TempDir()
 	tell := func(name string) string { return "cat /proc/self/timerslack_ns >" + filepath.Join(dir, name) }
 	h.Configure(fmt.Sprintf("mirrors: [{prefix: /app, dir: %q, check: %q, on_change: %q}]\n", filepath.Join(dir, "files"), tell("check"), tell("agent")))
 	h.Start()
