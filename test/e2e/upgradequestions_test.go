@@ -33,7 +33,10 @@ func TestUpgradeKeepsTheAnswersOfAHost(t *testing.T) {
 	f.Hosts = f.Hosts[:1]
 	h.Configure(inWaves + "  - {prefix: '/own/{self}', dir: own, waves: [1, all], hold: 1s}\n")
 	asker := startAsker(t, f)
-	h.MustBatch(map[string]string{"/conf/a": "good\n", "/own/a/file": "good\n", "/gone": "soon"})
+	for _, text := range []string{"first\n", "good\n"} { // only a mirror that runs already has a verdict on a write
+		h.MustBatch(map[string]string{"/conf/a": text, "/own/a/file": text, "/gone": "soon"})
+		process.Eventually(t, func() error { return process.FileIs(filepath.Join(h.Dir, "own", "file"), text) })
+	}
 	h.Must("rm", "/gone")
 	versions := map[string]record.Version{}
 	for _, path := range []string{"/conf/a", "/own/a/file"} {
@@ -64,8 +67,10 @@ func TestUpgradeKeepsTheAnswersOfAHost(t *testing.T) {
 	mustSucceed(t, err)
 	asks := map[string]hostquestion.Ask{"this release": hostquestion.Over(asker.Node.Ask), "0.10.0": hostquestion.Over(asV010(asker.Node.Ask))}
 	first := map[string]string{} // by question
-	for _, program := range []string{older, process.Program, older} {
-		restartWith(h, program)
+	for round, program := range []string{older, process.Program, older} {
+		if round > 0 { // the first round also waits for the verdicts, which a restart would interrupt
+			restartWith(h, program)
+		}
 		process.Eventually(t, func() error { return asker.Node.Reach(t.Context(), key) })
 		for _, e := range exchanges {
 			q := &apiv1.HostQuestion{}
