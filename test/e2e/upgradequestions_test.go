@@ -32,11 +32,14 @@ func TestUpgradeKeepsTheAnswersOfAHost(t *testing.T) {
 	h, older := f.Hosts[0], f.Hosts[0].Program
 	f.Hosts = f.Hosts[:1]
 	h.Configure(inWaves + "  - {prefix: '/own/{self}', dir: own, waves: [1, all], hold: 1s}\n")
-	asker := startAsker(t, f)
-	for _, text := range []string{"first\n", "good\n"} { // only a mirror that runs already has a verdict on a write
+	f.StartWith(process.Everything)
+	for _, text := range []string{"first\n", "good\n"} { // a mirror has no verdict on the write that first fills it
 		h.MustBatch(map[string]string{"/conf/a": text, "/own/a/file": text, "/gone": "soon"})
-		process.Eventually(t, func() error { return process.FileIs(filepath.Join(h.Dir, "own", "file"), text) })
+		for _, file := range []string{"files/a", "own/file"} {
+			process.Eventually(t, func() error { return process.FileIs(filepath.Join(h.Dir, file), text) })
+		}
 	}
+	asker := startAsker(t, f) // only now, because it answers no question, and the waves would wait for it
 	h.Must("rm", "/gone")
 	versions := map[string]record.Version{}
 	for _, path := range []string{"/conf/a", "/own/a/file"} {
