@@ -52,7 +52,7 @@ func TestUpgradeKeepsTheAnswersOfAHost(t *testing.T) {
 	change := fmt.Sprintf(`%s change {path: "/conf/a" version: "%s"}`, waves, versions["/conf/a"])
 	item := erasure.Item{Path: asker.Network.ID.PathKey("/conf/a"), Version: versions["/conf/a"], Kind: erasure.Single}
 	exchanges := []struct{ question, answerHas string }{
-		{`change {` + change + `}`, "KIND_WELL"},
+		{`change {` + change + `}`, "passed:"}, // only after the hold, from when on the answers stay the same
 		{fmt.Sprintf(`writes {%s prefixes: "/own/a" writes {path: "/0" version: "%s"}}`, waves, versions["/own/a/file"]), "KIND_WELL"},
 		{`fill {` + waves + ` prefixes: "/conf" uses_of: "/conf/a"}`, "KIND_WORKS"},
 		{`activity {paths: "/conf/a"}`, "reloads"},
