@@ -24,7 +24,7 @@ type Env struct {
 	ConfigFile string        // as the user has named it; empty: the default locations
 	Socket     string        // of Agent, for the commands that the follower starts; empty: the one in the configuration
 	Timeout    time.Duration // as the user has set it; 0: the default of each request
-	Poll       time.Duration // that of mirrors.Setup, for the mirror of Follow
+	Poll       time.Duration // passed to the mirror of Follow as mirrors.Setup.Poll; simulations set it
 }
 
 // Logger takes messages for the operator.

@@ -26,7 +26,7 @@ type appFile struct {
 func (f appFile) destination() string { return path.Join(f.dir, f.name) }
 func (f appFile) isTemplate() bool    { return f.list != "" }
 
-// blueprint is what the user means by a commit.
+// blueprint describes the state that a commit asks for.
 type blueprint struct {
 	files    []appFile
 	release  string // the part of the prefix of web that a commit can change
@@ -98,7 +98,7 @@ func (b blueprint) servicesFile(root string) string {
 	return text
 }
 
-// fleetState is what a user can see of a fleet: a text for each value, file, loaded file and service.
+// fleetState describes a fleet from outside, with a text for each value, file, loaded file and service.
 type fleetState map[string]string
 
 // The keys of a fleetState begin with one of these.
@@ -162,7 +162,7 @@ func keysOf[M ~map[string]string](all ...M) (keys []string) {
 	return slices.Compact(keys)
 }
 
-// userMemory is what the user knows of a fleet, from the runs that were started and from their exit codes.
+// userMemory records the runs that were started and their exit codes. The judge derives the allowed states from it.
 type userMemory struct {
 	confirmed *commit   // the newest with exit code 0; nil: none
 	possible  []*commit // the fleet may have parts of these: confirmed, and newer ones that were started

@@ -25,7 +25,7 @@ const (
 
 var suggestedDeletes = regexp.MustCompile(`(?m)^hint: +syncagent (rm .*)`)
 
-// ending is what the user learns from a run.
+// ending is the result of a run, as its user sees it.
 type ending struct {
 	applyRun
 	result
