@@ -124,6 +124,11 @@ func (s *Store) contradicts(items []erasure.Item, empty []record.Tag) (showsSing
 	return showsSingle, hasValue, nil
 }
 
+// Erased reports whether an accepted order has ended a version, even one that this agent no longer has.
+func (n *Snapshot) Erased(path string, v record.Version) bool {
+	return n.erasures.Ends(n.s.network.PathKey(path), v)
+}
+
 // isErased reports whether an accepted order covers a version that its path does not show.
 func (n *Snapshot) isErased(k record.Tag, v record.Version) (bool, error) {
 	if !n.erasures.Covers(k, v) {

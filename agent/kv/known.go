@@ -68,6 +68,7 @@ func (s *Service) answer(snap Snapshot, l *Labels, path string, v record.Version
 	if err != nil || !reads || answer.Withdrawn {
 		return answer, err
 	}
+	answer.Erased = !v.IsZero() && snap.Erased(path, v)
 	shown, visible, err := snap.Shown(path)
 	if err == nil && answer.Known && !visible && !shown.IsZero() {
 		var item crdtstore.Item

@@ -84,6 +84,7 @@ type Snapshot interface {
 	Holds(k record.Tag, v record.Version) (bool, error)
 	Shown(path string) (v record.Version, visible bool, err error)
 	Revoked(path string, v record.Version) (bool, error)
+	Erased(path string, v record.Version) bool
 
 	// What the snapshot lacks.
 	Lookup(path string) (crdtstore.Lookup, error)

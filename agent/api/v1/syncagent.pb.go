@@ -16315,7 +16315,9 @@ type KnownResponse_Answer struct {
 	// that still has the version in a file, that is a renewal.
 	RenewedAs string `protobuf:"bytes,22,opt,name=renewed_as,json=renewedAs,proto3" json:"renewed_as,omitempty"`
 	// Only with these headers: the path shows this version, which has replaced one that had not expired yet, and expires later than that.
-	Extends       bool `protobuf:"varint,24,opt,name=extends,proto3" json:"extends,omitempty"`
+	Extends bool `protobuf:"varint,24,opt,name=extends,proto3" json:"extends,omitempty"`
+	// An admin has erased the version.
+	Erased        bool `protobuf:"varint,26,opt,name=erased,proto3" json:"erased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16451,6 +16453,13 @@ func (x *KnownResponse_Answer) GetRenewedAs() string {
 func (x *KnownResponse_Answer) GetExtends() bool {
 	if x != nil {
 		return x.Extends
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetErased() bool {
+	if x != nil {
+		return x.Erased
 	}
 	return false
 }
@@ -16766,7 +16775,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\x98\x06\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xb0\x06\n" +
 	"\rKnownResponse\x12@\n" +
 	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
 	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x85\x01\n" +
@@ -16775,7 +16784,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
 	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
 	"\aarrived\x18\x04 \x01(\bR\aarrived\x12\x18\n" +
-	"\aflowing\x18\x05 \x01(\bR\aflowing\x1a\xfe\x03\n" +
+	"\aflowing\x18\x05 \x01(\bR\aflowing\x1a\x96\x04\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -16793,7 +16802,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\arenewed\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampR\arenewed\x12\x1d\n" +
 	"\n" +
 	"renewed_as\x18\x16 \x01(\tR\trenewedAs\x12\x18\n" +
-	"\aextends\x18\x18 \x01(\bR\aextends\"\xed\x02\n" +
+	"\aextends\x18\x18 \x01(\bR\aextends\x12\x16\n" +
+	"\x06erased\x18\x1a \x01(\bR\x06erased\"\xed\x02\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
