@@ -171,11 +171,23 @@ func (h *host) makeRoom(ctx context.Context, t *trial, excused func(*Definition)
 		}
 	}
 	for _, destination := range t.Released {
-		if err := stateOf(destination).Release(rootOf(destination), t.changesPrefix(destination)); err != nil {
+		if err := t.release(destination); err != nil {
 			return hidden("the directory of an earlier mirror cannot be released", err)
 		}
 	}
 	return nil
+}
+
+// release frees the directory of an earlier mirror. If one of another prefix follows, that removes the earlier files, except those that
+// become the destinations of other services.
+func (t *trial) release(destination string) error {
+	state, followed := stateOf(destination), t.changesPrefix(destination)
+	if followed {
+		if err := state.Cede(destination, t.Destinations); err != nil {
+			return err
+		}
+	}
+	return state.Release(rootOf(destination), followed)
 }
 
 // announceTimeout is short, because an agent that hangs must not delay a rollback.

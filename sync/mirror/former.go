@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"syncagent/internal/selfpath"
@@ -16,6 +17,23 @@ import (
 
 // formerFile is that journal. It stays until none of its files is left.
 const formerFile = ".former"
+
+// Cede is called before Release. It takes the files that other services are about to keep out of the journal, so that the next mirror
+// leaves them in place, however late their new content comes. Their paths are absolute.
+func (d StateDir) Cede(dir string, files []string) error {
+	return d.eachJournal(func(_ string, j *journal.Journal) error {
+		var o journal.Outcome
+		j.EachFile(func(path string) {
+			if slices.Contains(files, filepath.Join(dir, path)) {
+				o.Gone = append(o.Gone, journal.Gone{Path: path})
+			}
+		})
+		if len(o.Gone) == 0 {
+			return nil
+		}
+		return j.Append(journal.Record{Done: &o})
+	})
+}
 
 // adoptFormer adds these files to the first line of the journal.
 func (s *session) adoptFormer(n *journal.Record) error {

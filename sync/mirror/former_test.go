@@ -46,6 +46,27 @@ func TestFilesOfTheFormerPrefixGoUnlessTheyAreEdited(t *testing.T) {
 	}
 }
 
+func TestFileOfTheFormerPrefixStaysForItsTemplate(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/sub/site", "p"), put("/p/old", "p"), put("/q/new", "q"))
+	b.mustOnce()
+	before, state := b.seen(), StateDir(b.state)
+	must(t, state.Save(false), state.Cede(b.dir, []string{b.path("sub/site")}), state.Release(b.dir, true))
+	b.opt.Prefix = "/q"
+	b.awaitVerdict()
+	b.expect(map[string]string{"sub/site": "p", "new": "q"})
+
+	if _, err := state.Restore(); err != nil || !maps.Equal(b.seen(), before) {
+		t.Fatalf("after a refusal: %v, %s", err, show(b.seen()))
+	}
+	must(t, state.DropSavepoint())
+	b.opt.Prefix = "/p"
+	b.src.write(del("/p/sub/site"))
+	b.mustOnce()
+	b.expect(map[string]string{"old": "p"}) // it is the mirror's file again
+}
+
 func TestFilesOfTheFormerPrefixAreHeldLikeDeletes(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
