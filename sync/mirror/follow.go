@@ -212,7 +212,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			}
 			s.root.note()
 			rootIsFine := s.dir.root.Check() == nil // else the next pass meets the error
-			if rootIsFine && !s.openFilesChanged() {
+			if rootIsFine && !s.openFilesChanged() && !s.markFreed() {
 				goto wait
 			}
 		case <-s.generations.unshareTime():

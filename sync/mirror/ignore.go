@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
@@ -64,6 +65,18 @@ func (s *session) isRendered(path string) bool {
 	marker := fsys.MarkerOf(layout.Name(path))
 	_, err = dir.Lstat(marker)
 	return err == nil && (s.o.publishes() && !s.wasFetched(path) || fsys.Locked(dir, marker))
+}
+
+// markFreed marks the paths whose files were taken by a service that has ended for good since, and reports whether there are any.
+// No event says that.
+func (s *session) markFreed() (freed bool) {
+	for path := range s.todo.found().taken {
+		if rootdir.MarkerAt(filepath.Split(filepath.Join(s.o.Dir, path))).Released && !s.isRendered(path) {
+			s.todo.mark(path)
+			freed = true
+		}
+	}
+	return freed
 }
 
 // wasFetched reports whether a file with a marker of its own is a copy of the very value that this mirror would write.

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"syncagent/internal/progress"
 	"syncagent/internal/test/testkit"
 )
 
@@ -61,6 +63,54 @@ func TestPullLeavesAFileToARunningTemplate(t *testing.T) {
 	stop()
 	eventually(t, "the mirror takes the name over", func() bool { return b.once() == nil })
 	b.expect(map[string]string{"a": "1", "db.conf": "stored"})
+}
+
+func TestPullTakesAFileWhenItsTemplateHasEnded(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
+	template := b.renderInto("db.conf", "rendered")
+	stop := b.start(template)
+	eventually(t, "rendered", func() bool { return template.Snapshot().Filled })
+	b.src.write(put("/p/db.conf", "stored"))
+	b.opt.Recheck = time.Hour
+	m := b.run()
+	eventually(t, "the clash", func() bool { return strings.Contains(m.Status().LastError, "a template renders") })
+	stop()
+	must(t, EndClaim(b.state+"-template", "", b.path("db.conf")))
+	eventually(t, "the value", func() bool { return b.files()["db.conf"] == "stored" })
+}
+
+func TestFileOfAnEndedTemplateIsNotThatOfADeletedValue(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
+	must(t, b.renderInto("db.conf", "rendered").Once(t.Context()), EndClaim(b.state+"-template", "", b.path("db.conf")))
+	m := b.run()
+	eventually(t, "filled", func() bool { return m.Snapshot().Filled })
+	if p, _ := m.Progress("/p/db.conf"); p.Unmanaged {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestFileOfATemplateRefusesOnlyANewMirror(t *testing.T) {
+	t.Parallel()
+	for ranBefore, want := range map[bool]progress.Result{true: progress.ResultPassed, false: progress.ResultRefused} {
+		b := newBench(t)
+		b.src.write(put("/p/a", "1"), put("/p/db.conf", "stored"))
+		if ranBefore {
+			b.mustOnce()
+		}
+		template := b.renderInto("db.conf", "rendered")
+		defer b.start(template)()
+		eventually(t, "rendered", func() bool { return template.Snapshot().Filled })
+		must(t, StateDir(b.state).Save(false))
+		if got := b.awaitVerdict(); got.Verdict.Result != want {
+			t.Errorf("it ran before: %t; %+v", ranBefore, got)
+		}
+	}
 }
 
 // A temporary name is published while the source has it. Deleting it there ends that.

@@ -38,6 +38,8 @@ type settingsTrial struct {
 	passed progress.Tests // by the files as they are
 	loaded bool           // the commands have been asked for their run
 	next   time.Time      // no test runs before then
+
+	continues bool // the mirror had this directory and prefix before the trial
 }
 
 // findSettingsTrial returns nil unless the state directory has a savepoint.
@@ -73,6 +75,7 @@ func (t *settingsTrial) begin(j *journal.Journal, swaps bool) error {
 	}
 	now := j.Summary()
 	if t.point == nil {
+		t.continues = now.Header.ID != ""
 		if err := t.open(now.Refused.Change); err != nil {
 			return t.unlessEnded(err)
 		}
@@ -345,7 +348,8 @@ func (s *session) oweProbeIfUp(ctx context.Context) {
 }
 
 // lacksFiles says why the directory is not ready for the tests. The settings are not at fault for local edits, for changes that wait, or
-// for a change that was refused before the trial. They are tested on the last good state then.
+// for a change that was refused before the trial. They are tested on the last good state then. Nor are they at fault if a template has taken
+// a file over: a deploy deletes its value only after the trial.
 func (s *session) lacksFiles() (f finding, lacks bool) {
 	status, refusal := s.board.get(), s.j.Summary().Refused
 	excused := refusal.Change != "" && refusal.Change == s.settings.record.Excused && status.Files > 0
@@ -355,8 +359,9 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 	}
 	for path, why := range s.fileReasons() {
 		_, edited := s.todo.found().drifted[path]
+		takenOver := s.settings.continues && s.isRendered(path)
 		switch {
-		case edited, s.stepper.HoldsBack(path), why == refusal.Why && excused:
+		case edited, takenOver, s.stepper.HoldsBack(path), why == refusal.Why && excused:
 		case why == refusal.Why:
 			failed, _, _ := strings.Cut(why, "; ") // the rest is about the earlier files and retries, which the manager replaces
 			return refusalOf(failed, refusal.Kind, detail), true

@@ -24,6 +24,9 @@ func (m *Mirror) withUnmanaged(j *journal.Journal, rel string, p Progress) Progr
 	if !leavesIt || !m.hasFile(j, rel) || m.belongsToAnother(rel) || m.isSecondName(j, rel) {
 		return p
 	}
+	if rendered, _ := Rendered(filepath.Join(m.o.Dir, rel)); rendered { // a template has ended, and has left its own text
+		return p
+	}
 	// The mirror may have written it just now. A file is first staged and then has a base, so this order cannot miss both.
 	arrives := slices.ContainsFunc(j.Summary().Staged, func(f journal.File) bool { return f.Path == rel })
 	if b, _ := j.Base(rel); arrives || !b.Version.IsZero() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/sys/pause"
 )
@@ -60,25 +58,8 @@ func (f *gitFleet) apply(run applyRun) ending {
 			for _, command := range deletes {
 				f.book.note("%v", f.hosts[run.host].try(strings.Fields(command[1]+" --yes")...))
 			}
-		case strings.Contains(e.stderr, "the mirror did not write it: remove it on that host"):
-			f.removeLeftovers(run.commit)
 		default:
 			return e
-		}
-	}
-}
-
-// removeLeftovers removes the files of templates that have ended. A wait fails for one that was a mirrored file before it was a template.
-func (f *gitFleet) removeLeftovers(c *commit) {
-	stored, err := unit.ReadAll()
-	if err != nil {
-		f.t.Error(err)
-	}
-	for name, text := range f.appFiles() {
-		file := filepath.Join(f.repo.appRoot(), name)
-		hasService := slices.ContainsFunc(stored, func(s unit.Stored) bool { return s.To == file })
-		if strings.HasPrefix(text, rendered) && !hasService && c.destinations()[name] == "" {
-			f.book.note("the user removes %s: %v", name, os.Remove(file))
 		}
 	}
 }
