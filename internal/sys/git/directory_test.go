@@ -16,6 +16,7 @@ func TestIndexAgreesWithGit(t *testing.T) {
 		"split":           "git config splitIndex.maxPercentChange 100; git update-index --split-index;" + change,
 		"split version 4": "git config splitIndex.maxPercentChange 100; git update-index --index-version 4 --split-index;" + change,
 		"split unchanged": "git update-index --split-index",
+		"missing":         "mv .git/index .git/moved; export GIT_INDEX_FILE=.git/moved",
 		"sparse":          "git sparse-checkout set --sparse-index d/e",
 	} {
 		for _, format := range []string{"sha1", "sha256"} {

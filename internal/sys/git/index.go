@@ -77,8 +77,8 @@ func (all entries) within(name string) entries {
 func (in *Checkout) readIndex() (entries, error) {
 	name := filepath.Join(in.gitDir, "index")
 	info, err := os.Stat(name)
-	if isAbsent(err) { // a repository has no index before its first file
-		return nil, nil
+	if isAbsent(err) {
+		return in.indexOfHead()
 	}
 	if err != nil {
 		return nil, err
@@ -99,8 +99,23 @@ func (in *Checkout) readIndex() (entries, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
+	return all.sorted(), nil
+}
+
+// indexOfHead stands in for an index that is missing, as before the first commit or in a partial copy of a checkout.
+func (in *Checkout) indexOfHead() (all entries, err error) {
+	top, found, err := in.committed(".")
+	if found {
+		err = in.walkTree(top, func(file treeEntry) {
+			all = append(all, &index.Entry{Name: file.name, Mode: file.mode, Hash: file.id})
+		})
+	}
+	return all.sorted(), err
+}
+
+func (all entries) sorted() entries {
 	slices.SortStableFunc(all, func(a, b *index.Entry) int { return strings.Compare(a.Name, b.Name) })
-	return all, nil
+	return all
 }
 
 func (in *Checkout) decodeIndex(data []byte) (entries, error) {
