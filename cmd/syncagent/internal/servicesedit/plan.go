@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/services"
+	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
@@ -189,7 +190,7 @@ func (p *planner) warnOfNothing(d *services.Definition, has services.Content, is
 	if len(has.Empty) > 0 {
 		p.say(p.env.Warn, "%s has no values: nothing for it lies at or below %s", d, cli.Some(has.Empty))
 	}
-	if isNew && (has.Missing || len(has.Empty) > 0) {
+	if isNew && (has.Missing || (d.Kind == unit.Mirror && len(has.Empty) > 0)) {
 		p.say(p.env.Note, "%s will wait for its values", d)
 	}
 }
