@@ -94,8 +94,7 @@ type commandTimes struct {
 func timesOf(o *mirror.Options, c *trigger.Options) (t commandTimes) {
 	timeout := cmp.Or(o.Timeout, trigger.DefaultTimeout)
 	if len(o.Probe) > 0 {
-		hold := cmp.Or(o.Hold, mirror.DefaultHold)
-		t.probe = min(hold, timeout) + hold
+		t.probe = timeout + cmp.Or(o.Hold, mirror.DefaultHold)
 	}
 	for _, s := range c.Specs { // they run side by side
 		debounce := max(s.DebounceMin, s.DebounceMax, c.DebounceMin, c.DebounceMax)

@@ -15,7 +15,7 @@ import (
 
 const (
 	poll     = 100 * time.Millisecond
-	maxStart = 10 * time.Minute // until the changed services must have their verdicts
+	maxStart = 10 * time.Minute // until the changed services must have their verdicts, besides timeToComeUp
 )
 
 // Tests change these.
@@ -33,9 +33,19 @@ func (f *failure) Error() string { return strings.TrimSpace(f.brief + "\n" + f.d
 // hidden returns a failure whose cause stays on this host.
 func hidden(brief string, cause error) *failure { return &failure{brief, cause.Error()} }
 
+// timeToComeUp returns how long the probes of some services wait for their applications. Its limit leaves the follower time for an undo.
+func timeToComeUp(all []Definition) (longest time.Duration) {
+	for i := range all {
+		if len(all[i].AsMirror().Probe) > 0 {
+			longest = max(longest, all[i].timeout())
+		}
+	}
+	return min(longest, maxStart)
+}
+
 // prove returns nil when all services have recorded a pass, and else the refusal of one of them. The refusal of an excused one does not count.
 func prove(ctx context.Context, all []Definition, excused func(*Definition) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, maxStart)
+	ctx, cancel := context.WithTimeout(ctx, maxStart+timeToComeUp(all))
 	defer cancel()
 	refusedSince := make([]time.Time, len(all))
 	for {

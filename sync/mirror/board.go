@@ -14,8 +14,8 @@ import (
 // board is where sessions post their results, and callers their confirmations. It is safe for concurrent use.
 type board struct {
 	log     *slog.Logger
-	filled  atomic.Bool // a first change is live, although it may be on trial
-	probing atomic.Bool // Options.Probe judges a change
+	filled  atomic.Bool  // a first change is live, although it may be on trial
+	probing atomic.Int32 // above 0: Options.Probe judges a change
 
 	mu        sync.Mutex
 	status    Status
@@ -52,7 +52,7 @@ func (b *board) view(read func(Status)) {
 	if s.ProbeFails != "" {
 		s.Notes = append(s.Notes, s.ProbeFails)
 	}
-	s.Probing = b.probing.Load()
+	s.Probing = b.probing.Load() > 0
 	if s.Probing {
 		s.Notes = append(s.Notes, holdup.ProbeRuns)
 	}
@@ -96,10 +96,10 @@ func (b *board) renewedPaths() []string {
 func (b *board) markFilled()    { b.filled.Store(true) }
 func (b *board) isFilled() bool { return b.filled.Load() }
 
-// beginProbe has the status say that the probe runs, until end is called.
+// beginProbe has the status say that the probe runs, until end is called. Calls may be nested.
 func (b *board) beginProbe() (end func()) {
-	b.probing.Store(true)
-	return func() { b.probing.Store(false) }
+	b.probing.Add(1)
+	return func() { b.probing.Add(-1) }
 }
 
 // post is set for the result of a pass.

@@ -140,7 +140,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if err != nil {
 			return synced, err
 		}
-		if allowed {
+		if s.lookout.takeRevival() || allowed {
 			s.retryFailed()
 		}
 		s.markKept()

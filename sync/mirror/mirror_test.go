@@ -29,7 +29,12 @@ type bench struct {
 	dir   string
 	state string
 	opt   Options
+
+	failsFast bool // see failFast
 }
+
+// failFast gives the application little time to come up. The commands keep a long timeout, since the machine may be busy.
+func (b *bench) failFast() { b.opt.Timeout, b.failsFast = 100*time.Millisecond, true }
 
 func newBench(t *testing.T) *bench {
 	t.Helper()
@@ -45,7 +50,15 @@ func (b *bench) mirror() *Mirror {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+	if b.failsFast {
+		m.run = runPatiently
+	}
 	return m
+}
+
+func runPatiently(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result {
+	c.Timeout = time.Minute
+	return runCommand(ctx, c, stdin, env)
 }
 
 func openTestJournal(t *testing.T, path string) *journal.Journal {

@@ -14,7 +14,8 @@ import (
 )
 
 // Nothing can refuse a forced step, but it can break the application. So the probe runs afterwards, only to report: in a goroutine of
-// its own, for which no pass waits, and without a verdict. For its use with a restart lock, see lock.go.
+// its own, for which no pass waits, and without a verdict. For its use with a restart lock, see lock.go. It also
+// watches an application that a rollback has not brought back, since the retry of the change waits for that; see rollback.go.
 
 const (
 	// unprobedFile exists while that probe has yet to succeed, so that a restart hides no failure.
@@ -29,12 +30,16 @@ type lookout struct {
 	state statedir.State
 	board *board
 	wake  chan struct{} // receives when it may run again
+	retry func()        // has the mirror make a pass
 
 	mu     sync.Mutex
 	job    check.Job
 	due    bool               // the probe has not passed since the last forced step
 	paused bool               // a pass changes files, or runs the probe itself
 	cancel context.CancelFunc // ends the present series of runs
+
+	down    bool // with due: the files of a rollback have failed the probe, so it has to succeed for all of the hold
+	revived bool // it has done that since the last call of takeRevival
 
 	failsSince time.Time // the first of the failed runs in a row; zero: the last run has succeeded
 	failedLast time.Time // the last of them; the time of a pause after it says nothing about the application
@@ -46,8 +51,10 @@ func (m *Mirror) newLookout() *lookout {
 		return nil
 	}
 	_, err := m.state().ReadFile(unprobedFile)
+	down := err == nil && m.opened().Summary().Refused.AwaitsProbe()
 	return &lookout{
 		o: &m.o, state: m.state(), board: m.board, wake: make(chan struct{}, 1), due: err == nil, paused: true, cancel: func() {},
+		retry: m.RetryNow, down: down,
 		job: check.Job{Command: trigger.Command{Args: m.o.Probe, Timeout: m.o.Timeout}, Prefix: m.o.Prefix, Dir: m.o.Dir, Runner: m.run},
 	}
 }
@@ -90,7 +97,25 @@ func (l *lookout) forced(paths []string) {
 	})
 }
 
-// passed is called during a pause, when a later change has passed the probe.
+// stayedDown is forced for the files of a rollback that have not passed the probe. Failure is nil if that was cut short.
+func (l *lookout) stayedDown(paths []string, failure error) {
+	l.forced(paths)
+	l.change(func() {
+		l.down = true
+		if failure != nil { // the application has had its time to come up
+			l.report(failure)
+			l.failsSince = l.failedLast.Add(-l.o.Timeout)
+		}
+	})
+}
+
+// takeRevival reports whether such an application has come back since the last call.
+func (l *lookout) takeRevival() (revived bool) {
+	l.change(func() { revived, l.revived = l.revived, false })
+	return revived
+}
+
+// passed is called during a pause, when the files in place have passed the probe.
 func (l *lookout) passed() {
 	l.change(func() {
 		l.report(nil)
@@ -107,7 +132,7 @@ func (l *lookout) isDue() (due bool) {
 // keepsFailing reports whether the probe has failed for longer than a trial gives the application to come up. Until then a restart lock
 // must not take the next change of the host for a repair.
 func (l *lookout) keepsFailing() (fails bool) {
-	l.change(func() { fails = !l.failsSince.IsZero() && l.failedLast.Sub(l.failsSince) >= min(l.o.Hold, l.o.Timeout) })
+	l.change(func() { fails = !l.failsSince.IsZero() && l.failedLast.Sub(l.failsSince) >= l.o.Timeout })
 	return fails
 }
 
@@ -122,6 +147,10 @@ func (l *lookout) setDue(due bool) {
 		err = l.state.RemoveFile(unprobedFile)
 	}
 	l.due = due
+	if l.down && !due {
+		l.down, l.revived = false, true
+		l.retry()
+	}
 	if err != nil {
 		l.o.Log.Warn("cannot record for a restart whether the probe is due", "dir", l.o.Dir, "error", err)
 	}
@@ -137,13 +166,15 @@ func (l *lookout) report(failure error) {
 	}
 	l.board.set(func(s *Status) {
 		switch {
+		case failure != nil && s.ProbeFails == "" && l.down:
+			l.o.Log.Warn("the probe still fails after a rollback", "dir", l.o.Dir, "error", failure)
 		case failure != nil && s.ProbeFails == "":
 			l.o.Log.Warn("the probe fails after a forced step, which is not rolled back", "dir", l.o.Dir, "error", failure)
 		case failure == nil && s.ProbeFails != "":
 			l.o.Log.Info("the probe succeeds again", "dir", l.o.Dir)
 		}
 		s.ProbeFails = ""
-		if failure != nil && l.o.MayRun != nil {
+		if failure != nil && (l.o.MayRun != nil || l.down) {
 			s.ProbeFails = fmt.Sprintf("the probe fails: %v; look at the application", failure)
 		} else if failure != nil {
 			s.ProbeFails = fmt.Sprintf("the probe fails after a forced step: %v; look at the application, since such a step is not rolled back", failure)
@@ -171,8 +202,9 @@ func (l *lookout) probe(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var job check.Job
+	var down bool
 	l.change(func() {
-		job = l.job
+		job, down = l.job, l.down
 		l.cancel = cancel
 		if l.paused || !l.due {
 			cancel()
@@ -184,9 +216,14 @@ func (l *lookout) probe(ctx context.Context) {
 	for ctx.Err() == nil && (l.o.Triggers.MayRecover() || slices.ContainsFunc(l.o.Triggers.Status(), loads)) {
 		pause.For(ctx, between)
 	}
+	first, failed := between, false
 	for began := time.Now(); ctx.Err() == nil; pause.For(ctx, between) {
+		if down && failed { // one success would not do: an application that fails now and then would have the change blamed
+			began = time.Now()
+		}
 		held := time.Since(began) >= hold
 		r := job.Run(ctx)
+		failed = r.Err != nil
 		l.change(func() {
 			if ctx.Err() != nil {
 				return
@@ -197,7 +234,10 @@ func (l *lookout) probe(ctx context.Context) {
 				cancel()
 			}
 		})
-		if held {
+		switch {
+		case down && !failed:
+			between = first
+		case down, held:
 			between = min(2*between, maxProbePause)
 		}
 	}

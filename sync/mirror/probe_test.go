@@ -24,6 +24,7 @@ func newSite(t *testing.T) probedSite {
 	s.served = s.dir + ".served"
 	s.reload = "cp '" + s.path("a") + "' '" + s.served + "'"
 	s.opt.Probe, s.opt.Hold = shell("! grep 500 '"+s.served+"' && test ! -e '"+s.served+".down'"), 100*time.Millisecond
+	s.failFast()
 	s.src.write(put("/p/a", "200"))
 	return s
 }
@@ -103,9 +104,9 @@ func TestRollbackKeepsTheOutputOfTheTriggerThatFailed(t *testing.T) {
 
 func TestHolderOfALockFailsOnlyAfterTheTimeToComeUp(t *testing.T) {
 	t.Parallel()
-	for hold, fails := range map[time.Duration]bool{time.Hour: false, 100 * time.Millisecond: true} {
+	for timeout, fails := range map[time.Duration]bool{time.Hour: false, 100 * time.Millisecond: true} {
 		s := newSite(t)
-		s.opt.Trial, s.opt.Hold, s.opt.Timeout = shell(s.reload), hold, time.Hour
+		s.opt.Trial, s.opt.Timeout = shell(s.reload), timeout
 		s.opt.MayRun = func() bool { return true }
 		s.src.write(put("/p/a", "500")) // first files are not on trial
 		m := s.run()
@@ -122,7 +123,7 @@ func TestHolderOfALockFailsOnlyAfterTheTimeToComeUp(t *testing.T) {
 func TestPauseDoesNotTurnAnEarlyFailureOfAProbeIntoALastingOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.opt.Hold = 3 * time.Second
+		s.opt.Timeout = 3 * time.Second
 		l := s.mirror().newLookout()
 		for i, want := range []bool{false, true} {
 			l.change(func() { l.report(errors.New("down")) })
@@ -169,6 +170,7 @@ func TestRepairDoesNotWaitForTheProbe(t *testing.T) {
 	<-ended
 
 	s.opt.Probe, s.opt.Hold = []string{"false"}, time.Millisecond
+	s.failFast()
 	if err := s.once(); !errors.Is(err, ErrIncomplete) {
 		t.Error(err)
 	}
@@ -186,7 +188,7 @@ func TestWritesDoNotKeepAProbeFromItsVerdict(t *testing.T) {
 			writes++
 			s.src.write(put("/p/counter", strconv.Itoa(writes)))
 		}
-		return runCommand(ctx, c, stdin, env)
+		return runPatiently(ctx, c, stdin, env)
 	}
 	s.src.write(put("/p/a", "500"))
 	s.start(m)

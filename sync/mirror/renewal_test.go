@@ -208,6 +208,7 @@ func TestBackendThatComesMeanwhileLeavesTheProbeItsVerdict(t *testing.T) {
 	t.Parallel()
 	g := newGuardedBench(t, "rollback")
 	g.opt.Probe, g.opt.Hold = []string{"probe"}, 200*time.Millisecond
+	g.opt.Timeout = g.opt.Hold
 	g.src.write(put("/p/site", "good"))
 	g.m = g.mirror()
 	register := sync.OnceFunc(func() { g.src.write(backend("one", "1")) })

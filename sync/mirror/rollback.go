@@ -128,6 +128,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		if rb.stepper.IsInterim() {
 			judge = (*check.Probe).HoldsBriefly
 		}
+		defer rb.commands.board.beginProbe()() // with the rollback, which ends in another probe
 		r := rb.prober.probe(ctx, paths, judge)
 		switch {
 		case ctx.Err() != nil:
@@ -172,6 +173,7 @@ func (rb *rollback) acceptEdits() error {
 func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.Result, byProbe bool) error {
 	paths := undoPaths(trial)
 	refusal := rb.stepper.NewRefusal(fmt.Sprintf("it was rolled back: %v", r.Err), progress.FailureCommand)
+	isLastTry := rb.stepper.FollowsRevival()
 	if err := rb.stepper.Refuse(refusal, rb.goesBack(trial)); err != nil {
 		return err
 	}
@@ -202,8 +204,8 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 			refusal.Why += "; it is tried again"
 		}
 	}
-	if byProbe && failure == "" && rb.prober.probe(ctx, paths, (*check.Probe).HoldsAgain).Err != nil {
-		refusal.Why, refusal.Retry = refusal.Why+"; it did not succeed with the files before it either; it is tried again", true
+	if byProbe && failure == "" {
+		refusal = rb.probeOldFiles(ctx, paths, refusal, isLastTry)
 	}
 	switch {
 	case !refusal.Retry:
@@ -213,6 +215,38 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 	}
 	rb.commands.refused(refusal.Why, r.Output)
 	return rb.stepper.Refuse(refusal, journal.Record{})
+}
+
+// probeOldFiles runs the probe on the files of a rollback, and returns the refusal with what follows from that.
+//
+// If they fail too, the application is down for another reason, or needs longer than the timeout to come up. A restart helps in neither
+// case, so the retry waits until the probe passes. If that retry ends in the same way, the application is too slow, and there is no other.
+func (rb *rollback) probeOldFiles(ctx context.Context, paths []string, refusal journal.Refusal, isLastTry bool) journal.Refusal {
+	failure := rb.prober.probe(ctx, paths, (*check.Probe).HoldsAgain).Err
+	if failure == nil {
+		return refusal
+	}
+	refusal.Why += "; it did not succeed with the files before it either"
+	if errors.Is(failure, check.ErrNotLoaded) { // as when Options.Trial fails with them
+		refusal.Why += "; it is tried again"
+		return refusal.Retried()
+	}
+	cutShort := ctx.Err() != nil || errors.Is(failure, check.ErrOvertaken)
+	if cutShort {
+		failure = nil
+	} else {
+		refusal.Why += fmt.Sprintf("; if the application needs more than %s to come up, raise `timeout`", rb.o.Timeout)
+	}
+	rb.lookout.stayedDown(paths, failure)
+	switch {
+	case refusal.Retry, rb.stepper.MayRevive():
+		refusal.Why += "; it is tried again"
+		return refusal.Retried()
+	case isLastTry:
+		refusal.Why += whyNoRetry
+		return refusal
+	}
+	return refusal.RetriedAfterProbe()
 }
 
 // probes reports whether the probe judges a change. A mirror that fills an empty directory has nothing to go back to, and its service

@@ -250,6 +250,7 @@ func TestSettingsAreTestedOnFilesInPlace(t *testing.T) {
 			b := newBench(t)
 			b.src.write(put("/p/a", "1"))
 			b.mustOnce()
+			b.failFast()
 			tc.set(&b.opt)
 			got := b.tryOut(tc.load)
 			refused := got.Verdict.Result == progress.ResultRefused
@@ -378,6 +379,7 @@ func TestG17_NewCommandKeepsTheLockUntilTheProbePasses(t *testing.T) {
 			restart := "touch '" + down + "'"
 			b.withLock()
 			b.opt.Probe, b.opt.Hold = shell("test ! -e '"+down+"'"), time.Millisecond
+			b.failFast()
 			if c.wasDown {
 				b.opt.Probe = shell("false")
 			}
@@ -423,6 +425,7 @@ func TestG17_OnlyACommandOfTheTrialWaivesTheCheck(t *testing.T) {
 			b.mustOnce()
 			b.withLock()
 			b.opt.Check, b.opt.Trial, b.opt.Probe, b.opt.Hold = shell(c.check), shell(c.command), shell("false"), time.Millisecond
+			b.failFast()
 			b.tryOut(c.load)
 			state := StateDir(b.state)
 			_, err := state.Restore()

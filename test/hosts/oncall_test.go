@@ -22,6 +22,7 @@ func TestOnCall(t *testing.T) {
       probe: curl -fsS http://localhost:81/
       waves: [1, all]
       hold: 2s
+      timeout: 10s
 END
 syncagent services apply services.yaml --wait all`
 		all    = "web1 web2 web3"

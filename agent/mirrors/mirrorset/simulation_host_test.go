@@ -143,6 +143,7 @@ func (h *simHost) configure() *config.Config {
 		keeper["on_change"] = command(simAccepts, "ran")
 	case h.probe:
 		keeper["on_change"], keeper["probe"] = command(simAccepts, "ran"), command(simCommand, "probed")
+		keeper["timeout"] = cmp.Or(h.hold, "2s") // its application is up at once
 	case h.judges():
 		keeper["on_change"] = command(simCommand, "ran")
 	}

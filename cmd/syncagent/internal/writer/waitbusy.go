@@ -41,6 +41,28 @@ func (a *awaiting) askWhileBusy(ctx context.Context, question *apiv1.WaitRequest
 	}
 }
 
+// askWhileProbing waits for as long as the agent knows the hosts to delay their commands. That allows for one application that is slow to
+// come up. In waves each step may have one, so the wait is repeated while it ends in the middle of a probe or a hold.
+func (a *awaiting) askWhileProbing(ctx context.Context, question *apiv1.WaitRequest) (*apiv1.WaitResponse, error) {
+	probes := func(h *apiv1.HostProgress) bool {
+		soaks := reasons.Of(h.GetWaitReason()).Kind == holdup.WaitSoaking
+		return h.GetError() == "" && (soaks || h.GetActivity().GetDoing() == apiv1.MirrorActivity_DOING_PROBING)
+	}
+	var before *apiv1.WaitResponse
+	for {
+		began := time.Now()
+		r, err := a.askWait(ctx, question, 0)
+		if err != nil {
+			return nil, err
+		}
+		keepLost(r, before)
+		if r.GetDone() || time.Since(began) < waitTime || !slices.ContainsFunc(r.GetHosts(), probes) || !advanced(before, r) {
+			return r, nil
+		}
+		before = r
+	}
+}
+
 // advanced reports whether a host has got further between two answers.
 func advanced(before, now *apiv1.WaitResponse) bool {
 	steps := func(h *apiv1.HostProgress) int64 { return h.GetMirrored() + h.GetTriggered() }

@@ -15,7 +15,8 @@ import (
 
 // A reload returns before the service has loaded its files. At first a probe may therefore reach the old configuration, or nothing at
 // all, so one run says little in either direction. A probe passes when it has succeeded without a break for the hold. It fails when a
-// run fails after the time that the service has to come up.
+// run fails after the time that the service has to come up, which is the timeout of the command. An earlier failure only begins the hold
+// again.
 
 const (
 	// DefaultHold is the hold of a mirror that sets none.
@@ -24,20 +25,23 @@ const (
 	briefHold = 3 * time.Second
 	// maxHoldAgain keeps a long hold from delaying a refusal until the waves give this host up.
 	maxHoldAgain = time.Minute
-	// patience is how long a later change waits for a probe, unless it may repair one that fails.
-	// It is above DefaultHold, so only a long hold is cut short.
+	// patience is how long a later change waits for a probe once the service has come up. It is above DefaultHold, so only a long hold
+	// is cut short. While the probe fails, only a change that may be the repair ends it.
 	patience = 15 * time.Second
 )
 
 // ErrOvertaken ends a probe without a verdict, because a later change waits: it may be a repair, an expiry or a revocation.
 var ErrOvertaken = errors.New("a later change waits")
 
+// ErrNotLoaded is the failure of a probe that has not run, because a command that loads the files has failed.
+var ErrNotLoaded = errors.New("it cannot test the change")
+
 // Probe runs a command again and again while a change is live.
 type Probe struct {
 	Job
 	Hold time.Duration
 	// Loaded reports whether the commands that make the service load its files have run. An error counts as a failed run of the probe,
-	// with the output of the command that has failed.
+	// with the output of the command that has failed. No service is coming up then, so such errors are excused for the hold at most.
 	Loaded func() (loaded bool, output []byte, err error)
 	// Overtaken reports whether a later change waits, and whether that may be a repair. Values with a TTL are none: backends that come
 	// and go must not keep a failing probe from its verdict.
@@ -69,9 +73,12 @@ func (p *Probe) succeedsFor(ctx context.Context, d time.Duration) trigger.Result
 
 // run runs the probe until it has succeeded for d. Good reports whether it was succeeding when it ended, for whatever reason.
 func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, good bool) {
-	toComeUp, between := min(p.Hold, p.Command.Timeout), min(p.Hold/4, time.Second)
+	toComeUp, toLoad := p.Command.Timeout, min(p.Hold, p.Command.Timeout)
+	between := min(p.Hold/4, time.Second)
 	began := time.Now()
-	loadedAt := began
+	pendingAt := began      // the commands were last due, and had not failed
+	loadedAt := began       // they were last due, or had failed
+	downAt := began         // the probe last failed
 	var goodSince time.Time // zero: the last run failed
 	for {
 		p.Work.Step()
@@ -82,12 +89,16 @@ func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, goo
 			r = p.Run(ctx)
 		}
 		switch {
+		case err != nil && time.Since(pendingAt) >= toLoad:
+			return r, false
+		case err != nil:
+			loadedAt, goodSince = start, time.Time{}
+		case !loaded:
+			pendingAt, loadedAt, goodSince = start, start, time.Time{}
 		case r.Err != nil && time.Since(loadedAt) >= toComeUp:
 			return r, false
 		case r.Err != nil:
-			goodSince = time.Time{}
-		case !loaded:
-			loadedAt, goodSince = start, time.Time{}
+			downAt, goodSince = time.Now(), time.Time{}
 		case goodSince.IsZero():
 			goodSince = start
 		}
@@ -95,7 +106,7 @@ func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, goo
 			return r, true
 		}
 		waits, mayRepair := p.Overtaken()
-		if r.Err != nil && mayRepair || waits && time.Since(began) >= patience {
+		if (r.Err != nil && mayRepair) || (waits && time.Since(downAt) >= patience) {
 			return trigger.Result{Exit: -1, Err: ErrOvertaken}, !goodSince.IsZero()
 		}
 		if !pause.For(ctx, between) {
@@ -117,14 +128,14 @@ func Loaded(j *journal.Journal, triggers *trigger.Runner, prefix string, paths l
 			}
 			done = false
 			if why, printed := triggers.Failed(record.Join(prefix, path)); why != "" {
-				return false, printed, fmt.Errorf("it cannot test the change: %s", why)
+				return false, printed, fmt.Errorf("%w: %s", ErrNotLoaded, why)
 			}
 		}
 	}
 	for name, f := range j.GaveUp() {
 		for path := range f.Paths {
 			if done && paths[path] {
-				return false, triggers.Output(name), fmt.Errorf("it cannot test the change: trigger %q: %s", name, f.Why)
+				return false, triggers.Output(name), fmt.Errorf("%w: trigger %q: %s", ErrNotLoaded, name, f.Why)
 			}
 		}
 	}

@@ -17,17 +17,23 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 		name            string
 		hold            int // all times in seconds
 		answers         func(at int) bool
-		loads, overtake int // 0: at once, and never
+		loads, overtake int  // 0: at once, and never
+		backend         bool // a change waits that is no repair
 		loadErr, want   error
 		took            int
 	}{
 		{name: "all is well", hold: 10, answers: always, took: 10},
-		{name: "old workers answer at first", hold: 10, answers: func(at int) bool { return at < 3 }, want: errRun, took: 10},
+		{name: "old workers answer at first", hold: 10, answers: func(at int) bool { return at < 3 }, want: errRun, took: 30},
+		{name: "a slow start", hold: 10, answers: func(at int) bool { return at >= 25 }, took: 35},
+		{name: "a slow start after the old process has answered", hold: 10, answers: func(at int) bool { return at < 3 || at >= 25 }, took: 35},
+		{name: "one failure after the timeout", hold: 10, answers: func(at int) bool { return at >= 25 && at != 31 }, want: errRun, took: 31},
+		{name: "a backend waits for a slow start", hold: 10, backend: true, answers: func(at int) bool { return at >= 25 }, took: 35},
+		{name: "and for a refusal", hold: 10, backend: true, answers: func(int) bool { return false }, want: errRun, took: 30},
 		{name: "a repair: old workers fail at first", hold: 10, answers: func(at int) bool { return at >= 3 }, took: 13},
-		{name: "every fifth run fails", hold: 10, answers: func(at int) bool { return at%5 != 4 }, want: errRun, took: 14},
+		{name: "every fifth run fails", hold: 10, answers: func(at int) bool { return at%5 != 4 }, want: errRun, took: 34},
 		{name: "a long hold does not keep a bad change", hold: 600, answers: func(int) bool { return false }, want: errRun, took: 30},
 		{name: "it fails late", hold: 600, answers: func(at int) bool { return at < 599 }, want: errRun, took: 599},
-		{name: "the reload is late", hold: 10, loads: 20, answers: func(at int) bool { return at < 20 }, want: errRun, took: 29},
+		{name: "the reload is late", hold: 10, loads: 20, answers: func(at int) bool { return at < 20 }, want: errRun, took: 49},
 		{name: "the reload fails", hold: 10, loadErr: errTrigger, answers: always, want: errTrigger, took: 10},
 		{name: "a repair does not wait", hold: 10, overtake: 2, answers: func(int) bool { return false }, want: ErrOvertaken, took: 2},
 		{name: "the next change waits for a short hold", hold: 10, overtake: 2, answers: always, took: 10},
@@ -41,7 +47,7 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 				Loaded: func() (bool, []byte, error) { return now() >= c.loads, nil, c.loadErr },
 				Overtaken: func() (waits, mayRepair bool) {
 					waits = c.overtake > 0 && now() >= c.overtake
-					return waits, waits
+					return waits || c.backend, waits
 				},
 			}
 			p.Command.Timeout = 30 * time.Second

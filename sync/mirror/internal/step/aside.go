@@ -241,7 +241,7 @@ func (s *Stepper) reduce(ctx context.Context, all *parts, change, aside []differ
 func (s *Stepper) succeed(before journal.Stop, aside []difference) (stop journal.Stop, refusal journal.Refusal) {
 	stopped, _ := partition(aside, func(d difference) bool {
 		v, ok := stoppedAlone(before, d)
-		due := v.Refusal.Commands != s.digestCommands() || (v.Refusal.Retry && s.retry)
+		due := v.Refusal.Commands != s.digestCommands() || (s.mayRetry(v.Refusal) && s.retry)
 		due = due || d.missed // the rollout may have needed a write that has waited with the stopped change
 		return ok && (v.Held != "" || !due)
 	})
@@ -297,10 +297,16 @@ func (all *parts) onlyDrops(some []difference) bool {
 	return removes && !all.moves && !slices.ContainsFunc(some, doesMore)
 }
 
+// onlyExpiring reports whether a step with some differences changes values with a TTL, and nothing else.
+func (all *parts) onlyExpiring(some []difference) bool {
+	lasts := func(d difference) bool { return !d.expires }
+	return (len(some) > 0 || all.expired) && !all.moves && !slices.ContainsFunc(some, lasts)
+}
+
 // wholeStep returns the step to the state of the source, less what is set aside.
 func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
 	whole := step{whole: true, change: s.digestChange(all.differences), items: p.Changes()}
-	whole.drops = all.onlyDrops(all.differences)
+	whole.drops, whole.expiring = all.onlyDrops(all.differences), all.onlyExpiring(all.differences)
 	if len(all.aside) == 0 {
 		return whole
 	}
@@ -315,7 +321,7 @@ func (s *Stepper) wholeStep(p plan.Plan, all parts) step {
 
 // asideStep returns the step that adds values to the last good state; false if no such text can be made.
 func (s *Stepper) asideStep(ctx context.Context, all parts, duties step, values []difference) (st step, ok bool, err error) {
-	st = step{aside: true, drops: all.onlyDrops(values), change: s.digestChange(values)}
+	st = step{aside: true, drops: all.onlyDrops(values), expiring: all.onlyExpiring(values), change: s.digestChange(values)}
 	if s.o.Composer != nil {
 		next := maps.Clone(all.top)
 		for _, d := range values {
@@ -340,7 +346,8 @@ func (s *Stepper) nextAside(aside []difference) (values []difference, retry bool
 	stopped, values := partition(aside, func(d difference) bool { _, ok := stoppedAlone(stop, d); return ok })
 	apart, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Apart })
 	suspects, _ := partition(values, func(d difference) bool { return stop.Values[d.Path].Suspect })
-	due := s.retries.due(stopped, stop, s.retry && s.tried.aside == "")
+	retried, _ := partition(stopped, func(d difference) bool { return s.mayRetry(stop.Values[d.Path].Refusal) })
+	due := s.retries.due(retried, stop, s.retry && s.tried.aside == "")
 	switch {
 	case len(apart) > 0:
 		values = oldestWrites(apart, s.groupSize())
@@ -400,6 +407,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	if err != nil || !ok {
 		return false, err
 	}
+	st.revived = retry && s.o.Journal.Stop().Values[values[0].Path].Refusal.AwaitsProbe()
 	if _, refused := s.recordedRefusal(st); retry || !refused { // else a crash came before stopAlone
 		if err := s.applyPart(ctx, p, st); err != nil || s.refusal == "" {
 			s.group = len(all.aside)

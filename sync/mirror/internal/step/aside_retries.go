@@ -17,9 +17,8 @@ type asideRetries struct {
 	recovers bool // the service has loaded what it refused before, so another round follows at once
 }
 
-// due returns the stopped values that the round has yet to try. With mayBegin, a new round follows one that has ended.
-func (r *asideRetries) due(stopped []difference, stop journal.Stop, mayBegin bool) []difference {
-	retried, _ := partition(stopped, func(d difference) bool { return stop.Values[d.Path].Refusal.Retry })
+// due returns those of the values to retry that the round has yet to try. With mayBegin, a new round follows one that has ended.
+func (r *asideRetries) due(retried []difference, stop journal.Stop, mayBegin bool) []difference {
 	due, _ := partition(retried, func(d difference) bool { return r.left.has(d.Planned) })
 	r.left = setOf(due)
 	if len(due) > 0 || (!mayBegin && !r.recovers) {

@@ -117,10 +117,25 @@ func (s *Stepper) Repeats() bool {
 	return refused || s.step.aside
 }
 
+// mayRetry reports whether a retry may take a refused step. Each one restarts an application that may only be slow to come up.
+func (s *Stepper) mayRetry(r journal.Refusal) bool {
+	return r.Retry && (!r.AwaitsProbe() || !s.o.ProbeIsDue())
+}
+
+// FollowsRevival reports whether the step that is under way is a retry that has waited for the probe to pass with the files before it.
+func (s *Stepper) FollowsRevival() bool {
+	r, refused := s.recordedRefusal(s.step)
+	return !s.o.Once && (s.step.revived || (refused && r.AwaitsProbe()))
+}
+
+// MayRevive reports whether the step that is under way only has values with a TTL, for a service that was down before it. The files
+// before it may never pass the probe again, as with a list whose backends have all gone.
+func (s *Stepper) MayRevive() bool { return s.step.revives }
+
 // refusalOf returns why a step is not to be taken in this pass; empty if it may be.
 func (s *Stepper) refusalOf(st step) string {
 	r, refused := s.recordedRefusal(st)
-	again := r.Retry || s.o.Once // to call Once is to ask for another try
+	again := s.mayRetry(r) || s.o.Once // to call Once is to ask for another try
 	if !refused || (again && s.retry && !s.refusedNow[r.State]) {
 		return ""
 	}
@@ -134,8 +149,7 @@ func (s *Stepper) AllowRetry() (bool, error) {
 	if !s.o.Gate.retry.Swap(false) || r.Change == "" {
 		return false, nil
 	}
-	r.Retry = true
-	return true, s.o.Journal.Refuse(r, journal.Record{})
+	return true, s.o.Journal.Refuse(r.Retried(), journal.Record{})
 }
 
 // NoteAttempt records the step under way before it is tried in waves, and whether the service is down already. Then a refusal says
@@ -143,6 +157,7 @@ func (s *Stepper) AllowRetry() (bool, error) {
 func (s *Stepper) NoteAttempt(isDown func() bool) error {
 	isDown = sync.OnceValue(isDown) // it runs the probe
 	s.step.unprobed = s.o.Probes && s.step.drops && !s.step.forced && isDown()
+	s.step.revives = s.o.Probes && s.step.expiring && !s.step.forced && isDown()
 	if !s.o.Waves || s.step.forced {
 		return nil
 	}

@@ -79,6 +79,7 @@ type Options struct {
 	Commands     string       // names the commands that can refuse a change
 	Work         *stall.Timer // of the mirror
 	MayRun       func() bool  // reports whether the host has its restart lock; nil: it needs none
+	ProbeIsDue   func() bool  // reports whether the probe has yet to pass with the files in place
 	// Running is mirror.Options.Running.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
 }
@@ -225,6 +226,9 @@ type step struct {
 	interim  bool   // see IsInterim
 	drops    bool   // it only removes values with a TTL
 	unprobed bool   // see DropsWhileDown
+	expiring bool   // it only changes values with a TTL
+	revives  bool   // see MayRevive
+	revived  bool   // with aside: see FollowsRevival
 	down     bool   // with aside or ahead: the service did not work before it
 	change   string // digest of the change in it
 	values   Values // of its text, if another one may have been composed since
@@ -322,7 +326,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	untried := len(exempt.items) > 0 && !tried.exempt && s.refusalOf(exempt) == ""
 	if untried && onTop && first && !s.expiriesWait(all) {
 		tried.exempt = true
-		exempt.drops = all.onlyDrops(nil)
+		exempt.drops, exempt.expiring = all.onlyDrops(nil), all.onlyExpiring(nil)
 		exempt.interim = s.o.Waves && !all.moves && s.backendsWait(all)
 		err := s.applyPart(ctx, p, exempt)
 		s.noteRollout(all, exempt)
@@ -356,7 +360,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 // Expire takes a step that only drops expired values, in a session without its source. Such a session cannot see the change, so the step
 // decides nothing about it. Expire returns why a command has refused the text of a composed file.
 func (s *Stepper) Expire(ctx context.Context, p plan.Plan) (refusal string, err error) {
-	st := step{items: p.Changes(), forced: s.o.Composer == nil, drops: true, interim: s.o.Waves}
+	st := step{items: p.Changes(), forced: s.o.Composer == nil, drops: true, expiring: true, interim: s.o.Waves}
 	if why := s.refusalOf(st); why != "" && !st.forced {
 		return why, nil
 	}
