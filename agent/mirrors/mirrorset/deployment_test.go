@@ -276,11 +276,10 @@ func TestG14_BackendsPassWhenTheHistoryHasDroppedAGoodValue(t *testing.T) {
 func TestG13_RolloutGetsItsVerdictDuringADeployment(t *testing.T) {
 	testkit.Slow(t)
 	withHosts(t, func(w *world) {
-		d := deployment{world: w, every: 8 * time.Second, refusals: 2}
+		d := deployment{world: w, every: 8 * time.Second, refusals: 4}
 		d.start("10s")
 		for _, logo := range []string{"new", "bad"} {
-			d.replace(2, 4)
-			d.pass(simSettle / 2) // otherwise the random order of the waves decides which host is still probing
+			d.replace(2, 4) // the rollout meets hosts that are probing
 			w.beginRollout(logo)
 			d.replace(6+d.extra, 5+d.extra)
 			snap, err := w.store.Snapshot()

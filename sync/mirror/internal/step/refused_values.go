@@ -3,6 +3,7 @@ package step
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"syncagent/internal/record"
@@ -42,7 +43,7 @@ func (s *Stepper) publishRefused(all parts, whole step) {
 }
 
 // refusedRollout is a rollout that a command has refused. It is exempt, so it would be in every step that follows. Once a value with a TTL
-// needs such a step, it becomes the stopped change instead, unless another change waits.
+// needs such a step, it becomes the stopped change instead, unless a value without a TTL waits.
 type refusedRollout struct {
 	refusedValues
 	joined bool
@@ -74,13 +75,17 @@ func (s *Stepper) divideWithRollout(ctx context.Context, items []plan.Item) (par
 	if err != nil || !refused {
 		return all, err
 	}
-	others, backends := separate(all.differences, s.o.Journal.Stop())
-	needsStep := all.expired || len(backends) > 0
-	if len(others) > 0 || !needsStep { // a retry of the rollout would bring the others in without their turn
+	stop := s.o.Journal.Stop()
+	stopped, _ := separate(all.differences, stop)
+	othersWait := slices.ContainsFunc(stopped, func(d difference) bool { return !d.expires })
+	needsStep := all.expired || len(all.differences) > 0
+	if othersWait || !needsStep { // a retry of the rollout would bring the others in without their turn
 		return all, nil
 	}
+	// Backends that shared a step with the rollout have been blamed for it. Only those stay stopped that have failed on their own.
+	maps.DeleteFunc(stop.Values, func(_ string, v journal.StoppedValue) bool { return v.Version == "" })
 	s.rollout.joined = true
 	all, err = s.divide(ctx, items)
 	all.inherited = s.rollout.why
-	return all, errors.Join(err, s.o.Journal.SetStop(journal.Stop{On: true, Values: s.o.Journal.Stop().Values}))
+	return all, errors.Join(err, s.o.Journal.SetStop(journal.Stop{On: true, Values: stop.Values}))
 }
