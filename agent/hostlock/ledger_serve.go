@@ -36,6 +36,10 @@ func (b *ledger) Serve(ctx context.Context, r *apiv1.LockRequest, purpose Purpos
 		b.done(prefix, r)
 		return &apiv1.LockAnswer{}, nil
 	}
+	if r.GetTrial() && r.GetNeed() == apiv1.LockRequest_NEED_UNSPECIFIED {
+		b.announce(prefix)
+		return &apiv1.LockAnswer{}, nil
+	}
 	for late := time.After(answerDelay); ; {
 		answer, changed, err := b.answer(prefix, r, &purpose)
 		if err != nil || answer.GetGranted() || r.GetNeed() != apiv1.LockRequest_NEED_WANT {
@@ -48,6 +52,15 @@ func (b *ledger) Serve(ctx context.Context, r *apiv1.LockRequest, purpose Purpos
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
+	}
+}
+
+// announce notes that a services file will need a lock. It adds no lock, since the file may never get its turn.
+func (b *ledger) announce(prefix string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if l := b.byPrefix[prefix]; l != nil {
+		l.announced = time.Now()
 	}
 }
 

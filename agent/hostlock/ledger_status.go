@@ -47,7 +47,7 @@ func (b *ledger) Watch(prefix string, d time.Duration) {
 }
 
 // HoldsAndFails reports whether this host blocks a lock until a repair comes, because a command or a probe fails. With anyLock, all locks
-// of the host count, whatever the prefix.
+// count that the waiting services file needs, whatever the prefix.
 func (b *ledger) HoldsAndFails(prefix string, anyLock bool) bool {
 	return b.anyHolder(prefix, anyLock, func(u *userRecord) bool { return u.fails })
 }
@@ -61,7 +61,9 @@ func (b *ledger) anyHolder(prefix string, anyLock bool, is func(*userRecord) boo
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, l := range b.byPrefix {
-		if (anyLock || l.prefix == prefix) && l.anyUser(func(u *userRecord) bool { return u.mayBeDown() && is(u) }) {
+		forFile := time.Since(l.announced) < wishKept || l.anyUser(func(u *userRecord) bool { return u.trial })
+		concerned := l.prefix == prefix || (anyLock && forFile)
+		if concerned && l.anyUser(func(u *userRecord) bool { return u.mayBeDown() && is(u) }) {
 			return true
 		}
 	}

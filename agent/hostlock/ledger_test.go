@@ -58,6 +58,26 @@ func TestG17_HolderKeepsItsLockAndItsGrantOverARestart(t *testing.T) {
 	}
 }
 
+func TestFailingHolderGoesFirstOnlyWithAFileThatNeedsItsLock(t *testing.T) {
+	b := startLedger(filepath.Join(t.TempDir(), "locks.json"))
+	b.take()
+	serve := func(r *apiv1.LockRequest) {
+		if _, err := b.Serve(t.Context(), r, Purpose{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	serve(&apiv1.LockRequest{Prefix: testLock, Dir: testDir, Need: apiv1.LockRequest_NEED_WANT, Fails: true})
+	for _, needed := range []string{"/locks/other", testLock} {
+		serve(&apiv1.LockRequest{Prefix: needed, Dir: "/published", Trial: true})
+		if got := b.HoldsAndFails("", true); got != (needed == testLock) {
+			t.Errorf("with a file that needs %s, it goes first: %t", needed, got)
+		}
+	}
+	if len(b.byPrefix) != 1 {
+		t.Error("a file that waits has added a lock")
+	}
+}
+
 func TestHolderNamesNoTimeBeforeItsFirstRound(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "locks.json")
 	before := startLedger(file)

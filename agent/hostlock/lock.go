@@ -36,6 +36,8 @@ type lock struct {
 	gaveBack time.Time
 	// watchUntil is the time until which the rounds ask other hosts although no user wants the lock, see ledger.Watch.
 	watchUntil time.Time
+	// announced is when the follower last said that a services file, which waits for its turn, will need the lock.
+	announced time.Time
 
 	// version identifies the value that this host had stored for the lock at the end of the last complete round.
 	version record.Version

@@ -68,7 +68,19 @@ func (g *gate) AtGate(paths []string, due bool) bool {
 	}
 	s, _ := ParseSigned(e.Value)          // the check refuses it
 	m, _ := readState[memory](memoryFile) // likewise
-	return g.has(m.wishFor(s, m.Groups), due)
+	w := m.wishFor(s, m.Groups)
+	if !due {
+		g.announce(ctx, w)
+	}
+	return g.has(w, due)
+}
+
+// announce tells the agent which locks a file needs that waits for its turn. If this host holds one of them and fails, the file may be the
+// repair, and the canary could not try it. So the waves let this host go first.
+func (g *gate) announce(ctx context.Context, w wish) {
+	for _, lock := range w.locks {
+		_, _ = askForTrial(ctx, g.env, lock, apiv1.LockRequest_NEED_UNSPECIFIED) // the next look repeats it
+	}
 }
 
 // MayRun implements restartlock.User for the file that the mirror has put in place.

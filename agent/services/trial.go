@@ -21,7 +21,7 @@ import (
 
 // All services that differ between two lists change in one trial:
 //
-//  1. The host takes their restart locks, see locks.go. The memory records the trial.
+//  1. The host takes their restart locks, see locks.go, and waits until they test no values, see rest.go. The memory records the trial.
 //  2. The old services stop. Each destination gets a savepoint, and what must not outlive an old service is removed.
 //  3. The new services start. Each tests its own settings and records a verdict, which prove.go reads. For retries, see retry.go.
 //  4. One write of the memory makes them the services of this host. After a refusal, undo.go restores the savepoints instead.
@@ -88,6 +88,20 @@ func rootOf(destination string) string {
 // refuse them, or else adds to the memory what must change with them.
 // It returns a *waitError if the host lacks a restart lock.
 func (h *host) change(ctx context.Context, want []Definition, e excuse, accept func() error) error {
+	restBy := time.Now()
+	if !h.forced {
+		restBy = restBy.Add(timeToRest(without(h.Services, want)))
+	}
+	for {
+		err := h.changeOnce(ctx, want, e, accept, restBy)
+		if !errors.Is(err, errNotAtRest) {
+			return err
+		}
+	}
+}
+
+// changeOnce is one attempt of change. Until restBy, it stops no service that is testing values.
+func (h *host) changeOnce(ctx context.Context, want []Definition, e excuse, accept func() error, restBy time.Time) error {
 	h.Waits = nil
 	t := h.newTrial(want)
 	if t == nil {
@@ -100,13 +114,20 @@ func (h *host) change(ctx context.Context, want []Definition, e excuse, accept f
 	if err := h.noteFrozen(ctx, t); err != nil {
 		return err
 	}
+	atRest, err := h.awaitRest(ctx, t, restBy)
+	if err != nil {
+		return err
+	}
 	h.Trial = t
 	if err := h.save(); err != nil {
 		h.Trial = nil
 		return err
 	}
 	excused := func(d *Definition) bool { return e.covers(ctx, h.env, t, d) }
-	err := h.makeRoom(ctx, t, excused)
+	err = h.makeRoom(ctx, t, atRest, excused)
+	if errors.Is(err, errNotAtRest) {
+		return cmp.Or(h.endTrial(ctx), err)
+	}
 	if err == nil {
 		err = h.startAndProve(ctx, t.New, want, excused)
 	}
@@ -154,10 +175,14 @@ func (m *memory) noteMirrored(released []string) {
 }
 
 // makeRoom stops the old services and prepares for the new ones. An excused one runs its commands only when files change.
-func (h *host) makeRoom(ctx context.Context, t *trial, excused func(*Definition) bool) error {
+// It returns errNotAtRest, before any savepoint, if one of atRest has not stayed so.
+func (h *host) makeRoom(ctx context.Context, t *trial, atRest []Definition, excused func(*Definition) bool) error {
 	h.announceStops(ctx, t, t.Old)
 	if err := removeUnits(ctx, t.Old); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(atRest, hasFilesOnTrial) {
+		return errNotAtRest
 	}
 	for _, destination := range t.Destinations {
 		load := t.hasNewCommand(destination) && !excused(keeperOf(t.New, destination))

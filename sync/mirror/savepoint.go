@@ -25,7 +25,7 @@ import (
 //  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls KeepEdits, Restore and RemoveTrialDirs.
 //  4. It calls DropSavepoint.
 //
-// Only Trial and DropSavepoint may be called while a mirror runs. After a crash, the manager continues with Restore or DropSavepoint.
+// Only Trial, HasFilesOnTrial and DropSavepoint may be called while a mirror runs. After a crash, the manager continues with Restore or DropSavepoint.
 type StateDir string
 
 type (
@@ -129,6 +129,21 @@ func (d StateDir) eachJournal(fn func(path string, j *journal.Journal) error) er
 		err = errors.Join(err, j.Close())
 	}
 	return err
+}
+
+// HasFilesOnTrial reports whether a change of values is in place that has no verdict yet, or that is being rolled back.
+func (d StateDir) HasFilesOnTrial() (bool, error) {
+	journals, err := d.journals()
+	for _, path := range journals {
+		j, err := journal.Peek(fsys.OS{}, path)
+		if err != nil {
+			return false, err
+		}
+		if len(j.Summary().Undo) > 0 {
+			return true, nil
+		}
+	}
+	return false, err
 }
 
 // HasLoaded reports whether the trial has started a command of this mirror, other than its check and its probe.

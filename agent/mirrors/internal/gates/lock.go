@@ -51,7 +51,8 @@ func (g *Gate) lockState() lockState {
 // verdictWithLock returns the verdict of the waves as it applies to a mirror with a lock.
 //
 // A host that holds the lock and fails goes first: a canary that comes before it would wait for the lock, and the repair for that
-// canary. And without waves of its own, a mirror leaves the hosts that do not answer to the lock, which never gives one up.
+// canary. For a services file, that holds only if it changes a service of that lock.
+// And without waves of its own, a mirror leaves the hosts that do not answer to the lock, which never gives one up.
 func (g *Gate) verdictWithLock(v wave.Verdict, lock lockState) wave.Verdict {
 	hasNoLock := lock.prefix == "" && !lock.anyLock && !g.LockOnly
 	if hasNoLock || v.Take {

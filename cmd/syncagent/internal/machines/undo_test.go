@@ -61,6 +61,28 @@ func TestWaitOutlastsTheRollbackOfATrial(t *testing.T) {
 	}
 }
 
+func TestTrialWaitsForTheVerdictOnAValue(t *testing.T) {
+	testkit.Slow(t)
+	f := newFleet(t)
+	probe := fmt.Sprintf("prefix: /p0, hold: 500ms, timeout: 8s, rollback: true, probe: '! grep -q bad %s/$HOST/srv/app/common'", f.top)
+	f.do("services", "apply", f.withCommand("old", probe), "--wait", "all")
+	must(t, os.Remove(f.top+"/runs"))
+	f.do("put", "/p0/common", "bad")
+	f.do("services", "apply", f.withCommand("new", probe), "--wait", "all")
+	runs, _ := os.ReadFile(f.top + "/runs")
+	for _, m := range f.hosts {
+		var own []string
+		for line := range strings.Lines(string(runs)) {
+			if words := strings.Fields(line); words[0] == m.name {
+				own = append(own, words[1])
+			}
+		}
+		if got := strings.Join(own, " "); got != "old old new" { // the value, its rollback, and the trial
+			t.Errorf("%s has run %q", m.name, got)
+		}
+	}
+}
+
 // The refused command runs in a rollback only if it may have loaded files that are gone now.
 func TestRollbackRepeatsARefusedCommandOnlyForOtherFiles(t *testing.T) {
 	testkit.Slow(t)
