@@ -69,7 +69,7 @@ func prove(ctx context.Context, all []Definition, excused func(*Definition) bool
 				refusedSince[i] = time.Now()
 			}
 			if refused && (t.Final || time.Since(refusedSince[i]) >= Grace) {
-				return culpritError{&failure{fmt.Sprintf("%s: %s", &all[i], t.Verdict.Why), t.Detail}, &all[i], t.Detail}
+				return culpritError{&failure{fmt.Sprintf("%s: %s", &all[i], t.Verdict.Why), t.Detail}, &all[i], t.Detail, t.Final}
 			}
 			if t.Verdict.Result != progress.ResultPassed {
 				open = &all[i]

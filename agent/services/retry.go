@@ -48,6 +48,7 @@ type culpritError struct {
 	error
 	culprit *Definition
 	output  string // of its command that has failed; may be empty
+	byProbe bool   // its commands have succeeded, and its probe has failed
 }
 
 func (e culpritError) Unwrap() error { return e.error }
@@ -140,6 +141,9 @@ func (h *host) startAndProve(ctx context.Context, added, want []Definition, excu
 			})
 		}
 		if failed, ok := errors.AsType[culpritError](err); ok && ctx.Err() == nil {
+			if failed.byProbe { // it always uses up the timeout, and a longer one would only delay the next run of the commands
+				began = time.Now()
+			}
 			h.Setback.noteFailure(failed, len(suspects) == 0)
 			h.Setback.note(failed.culprit, len(suspects) == 0, began, time.Now())
 			failed.nameDenial(ctx, h.env)

@@ -113,6 +113,19 @@ func TestSlowApplicationPassesATrialOfSettings(t *testing.T) {
 	})
 }
 
+func TestFailedProbeOfAStepEndsATrialOfSettings(t *testing.T) {
+	withSlowApp(t, 0, func(t *testing.T, a *slowApp) {
+		a.stop()
+		must(t, StateDir(a.state).Save(false))
+		a.src.write(put("/p/a", "bad"))
+		a.boot()
+		a.after(time.Minute, "bad", "old")
+		if tried, err := StateDir(a.state).Trial(); err != nil || tried.Verdict.Result != progress.ResultRefused || !tried.Final {
+			t.Errorf("%+v, %v", tried, err)
+		}
+	})
+}
+
 func TestApplicationThatOutlastsTheTimeoutGetsTwoTries(t *testing.T) {
 	withSlowApp(t, 45*time.Second, func(_ *testing.T, a *slowApp) {
 		a.src.write(put("/p/a", "new"))

@@ -130,6 +130,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		}
 		defer rb.commands.board.beginProbe()() // with the rollback, which ends in another probe
 		r := rb.prober.probe(ctx, paths, judge)
+		rb.commands.settings.noteProbe(r.Err)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

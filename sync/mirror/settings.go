@@ -39,6 +39,8 @@ type settingsTrial struct {
 	loaded bool           // the commands have been asked for their run
 	next   time.Time      // no test runs before then
 
+	probeFailed bool // the last step was refused by the probe, after the time to come up
+
 	continues bool // the mirror had this directory and prefix before the trial
 }
 
@@ -190,6 +192,13 @@ func (t *settingsTrial) stepEnded(end journal.StepEnd) {
 func (t *settingsTrial) checkPassed() {
 	if t.undecided() && t.record.Verdict.Failure == progress.FailureCheck {
 		_ = t.note(stillOpen) // the next verdict meets the same error
+	}
+}
+
+// noteProbe takes in the result of the probe of a step.
+func (t *settingsTrial) noteProbe(err error) {
+	if t != nil {
+		t.probeFailed = err != nil && !errors.Is(err, check.ErrNotLoaded) && !errors.Is(err, check.ErrOvertaken)
 	}
 }
 
@@ -364,7 +373,9 @@ func (s *session) lacksFiles() (f finding, lacks bool) {
 		case edited, takenOver, s.stepper.HoldsBack(path), why == refusal.Why && excused:
 		case why == refusal.Why:
 			failed, _, _ := strings.Cut(why, "; ") // the rest is about the earlier files and retries, which the manager replaces
-			return refusalOf(failed, refusal.Kind, detail), true
+			f = refusalOf(failed, refusal.Kind, detail)
+			f.final = s.settings.probeFailed
+			return f, true
 		default:
 			return refusalOf("it is incomplete", 0, detail), true
 		}
