@@ -111,7 +111,7 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 		if out.Subject == m.GetName() {
 			out.Prefix = m.GetPrefix()
 			if m.GetMode() == api.ModeTemplate {
-				out.Message, out.Reason, out.Deadline = ofTemplate(out.GetCode(), m), nil, nil
+				out.Message, out.Reason, out.Deadline = ofTemplate(out, m), nil, nil
 			}
 			break
 		}
@@ -125,7 +125,11 @@ func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 
 // ofTemplate returns the message of an alarm about a template, for those who may read its prefix. They may not be those who may read
 // the template, which errors name and quote.
-func ofTemplate(code string, m *apiv1.Mirror) string {
+func ofTemplate(a *apiv1.Alarm, m *apiv1.Mirror) string {
+	if a.GetCause() == alarmcode.CauseEmptyList { // it names only lists below the prefix, as PublicError does
+		return a.GetMessage()
+	}
+	code := a.GetCode()
 	if code == alarmcode.OfMirrorState(m.GetState()) && m.GetPublicError() != "" {
 		return m.GetPublicError()
 	}

@@ -159,7 +159,9 @@ func fileDoubts(r *apiv1.HostReport, stage progress.Stage) (all []fileDoubt) {
 			}
 			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix()), after: a.GetSince().AsTime(), vague: vague})
 		case alarmcode.MirrorIncomplete, alarmcode.MirrorHeld, alarmcode.MirrorHalted, alarmcode.MirrorFailing, alarmcode.TriggerFailed:
-			all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix())})
+			if a.GetCause() != alarmcode.CauseEmptyList { // that keeps no value out of the file
+				all = append(all, fileDoubt{prefix: prefixOrRoot(a.GetPrefix())})
+			}
 		}
 	}
 	return all

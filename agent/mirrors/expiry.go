@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"syncagent/agent/api"
@@ -79,4 +80,21 @@ func describeKept(values []template.Kept) string {
 	}
 	return fmt.Sprintf("%s in the file: since then this host has heard from only %d of the %d members that it was in touch with",
 		which, first.Heard, first.Members)
+}
+
+// DescribeEmptyLists says which safe lists have no value, and what the text has for them. It is empty if there are none.
+func DescribeEmptyLists(lists []template.EmptyList) string {
+	const most = 5
+	var parts []string
+	for _, l := range lists[:min(len(lists), most)] {
+		outcome := "is empty"
+		if len(l.Kept) > 0 {
+			outcome = "keeps its last items"
+		}
+		parts = append(parts, fmt.Sprintf("no value at %s, so that list %s", l.Prefix, outcome))
+	}
+	if len(lists) > most {
+		parts = append(parts, fmt.Sprintf("and %d more", len(lists)-most))
+	}
+	return strings.Join(parts, "; ")
 }

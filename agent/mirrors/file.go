@@ -98,8 +98,9 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 		behind = !used.IsZero() && (behind || v.IsZero())
 	}
 	const outOfDate = "its file is not up to date; syncagent status there says why"
+	staysInList := !visible && one.template.KeepsInEmptyList(path)
 	switch {
-	case behind && one.template.AwaitsRepair(path, v): // no command sees it, whatever becomes of the texts that pass it
+	case behind && (staysInList || one.template.AwaitsRepair(path, v)): // no command sees it, whatever becomes of the texts that pass it
 		s.Fault, s.Kind, s.Next = holdup.Fault(outOfDate), progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = holdup.Reason{}

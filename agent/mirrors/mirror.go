@@ -166,8 +166,9 @@ func NewTemplate(tc *config.TemplateConfig, file string, store template.Store, s
 		kind = "render" // as the journals of syncagent render have it
 	}
 	rendering.Log, rendering.Once = s.Log, s.Once
+	rendering.Lists = template.MemoryFile(s.StateDir, tc.Destination)
 	if !s.Once {
-		rendering.Memory = template.MemoryFile(s.StateDir, tc.Destination)
+		rendering.Memory = rendering.Lists
 	}
 	one, o, err := build(tc.AsMirror(file), s, kind)
 	var ofAgent *Source

@@ -126,6 +126,7 @@ func templateOptions(tc *config.TemplateConfig, file string) template.Options {
 		Mode:   uint16(fs.FileMode(tc.FileMode).Perm()),
 
 		KeepsAll: tc.StrictExpiry == config.False,
+		Strict:   tc.StrictExpiry == config.True,
 		Template: template.Template{
 			Functions:  template.Functions(tc.Functions),
 			Prefix:     tc.Prefix,

@@ -101,6 +101,7 @@ func (one *Mirror) faults(status mirror.Status) map[string]string {
 	}
 	if one.template != nil {
 		faults[alarmcode.MirrorCutOff] = describeKept(one.template.Kept())
+		faults[alarmcode.MirrorIncomplete] = DescribeEmptyLists(one.template.EmptyLists())
 	}
 	faults[alarmcode.ExpiryUnset] = one.describeUnsetExpiry()
 	var triggers []trigger.Status

@@ -106,6 +106,17 @@ func (s Source) Lifetimes(ctx context.Context, versions map[string]record.Versio
 	return lifetimes, err
 }
 
+// Barred implements template.Censor. Unlike Absences, it also finds these causes for a version that has expired.
+func (s Source) Barred(ctx context.Context, versions map[string]record.Version) (map[string]bool, error) {
+	asked := knownRequest(versions)
+	answers, err := s.agent().Known(ctx, asked)
+	barred := make(map[string]bool, len(answers))
+	for i, a := range answers {
+		barred[asked[i].GetPath()] = a.GetErased() || a.GetRevoked() || a.GetTakenBack() || a.GetWithdrawn()
+	}
+	return barred, err
+}
+
 // knownRequest lists versions as the call Known takes them. The answers come in the order of this list.
 func knownRequest(versions map[string]record.Version) (asked []*apiv1.KnownRequest_Version) {
 	for path, v := range versions {

@@ -46,6 +46,7 @@ var (
 	_ mirror.Source    = (*cachingSource)(nil) // templates fetch earlier versions through it
 	_ mirror.Renewer   = (*cachingSource)(nil)
 	_ template.Awaiter = (*cachingSource)(nil)
+	_ template.Censor  = (*cachingSource)(nil)
 )
 
 // WithCache returns s as the store of one template, with a cache of the values that it reads. HasText reports whether that template has

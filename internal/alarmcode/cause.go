@@ -26,6 +26,7 @@ const (
 	CauseUnwritable = "unwritable" // paths cannot be written, removed or published
 	CauseUnrendered = "unrendered" // the file of a template cannot be made
 	CauseWithdrawn  = "withdrawn"  // the file of a template has values that the host may no longer read
+	CauseEmptyList  = "empty-list" // a safe list of a template has no value; the rest of its file follows the store
 )
 
 // Of a mirror that is halted or failing.

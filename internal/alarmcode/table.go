@@ -361,8 +361,8 @@ var (
 	MirrorIncomplete = define(Kind{
 		Code: "mirror-incomplete", Urgency: filesNeeded, Spreads: true,
 		Means: "some files of a mirror or template are not up to date",
-		Detail: "Possible causes: a check, command or probe has refused a change; a template cannot be rendered; some paths cannot be written;" +
-			" a published directory cannot be read; files were edited locally, and the mirror only reports drift; or a command keeps changing a file",
+		Detail: "Possible causes: a check, command or probe has refused a change; a template cannot be rendered, or one of its `safeLs` lists is empty;" +
+			" some paths cannot be written; a published directory cannot be read; files were edited locally, and the mirror only reports drift; or a command keeps changing a file",
 		Hint: "fix the first problem, which the message names (a full disk, a read-only part, a directory in the way, a value that a " +
 			"template needs); if a check refused the change, syncagent status there shows its output. The agent tries again",
 		ByCause: map[string]string{
@@ -375,6 +375,8 @@ var (
 				"the mirror tries again",
 			CauseWithdrawn: "if this host lost the right to read by mistake: syncagent acl revert SERIAL; if the values should leave " +
 				"the file: syncagent mirror confirm NAME",
+			CauseEmptyList: "start a backend for that list, or see why none registers: syncagent status on a backend; the rest of the " +
+				"file is up to date",
 			CauseUnrendered: "correct the template, write the value that it needs, or make its file writable: syncagent status on " +
 				"that host says which",
 		},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 )
 
 // A field that does not exist is absent, which text/template represents as nil. A field that is null has a type of its own, because
@@ -25,9 +26,20 @@ func (noText) Format(s fmt.State, verb rune) { null(nil).Format(s, verb) }
 var (
 	// errAbsent is wrapped when a template uses something that does not exist.
 	errAbsent   = errors.New("not there, or null")
-	errArgument = fmt.Errorf("an argument is %w: test it first, with `with` or `if`", errAbsent)
-	errElement  = fmt.Errorf("an element of an argument is %w: test it first, with `with` or `if`", errAbsent)
+	errArgument = fmt.Errorf("an argument is %w: %s", errAbsent, testFirst)
+	errElement  = fmt.Errorf("an element of an argument is %w: %s", errAbsent, testFirst)
 )
+
+// testFirst names a test for absence alone. `with`, `or` and `default` would also replace 0, off and an empty text.
+const testFirst = "test it first, as in {{ if ne .field nil }}"
+
+// operandOf returns a pipeline as an argument of a function.
+func operandOf(pipe string) string {
+	if strings.Contains(pipe, " ") {
+		return "(" + pipe + ")"
+	}
+	return pipe
+}
 
 func isNull(v any) bool { _, is := v.(null); return is }
 
@@ -56,21 +68,32 @@ func withField(receiver reflect.Value, name string) reflect.Value {
 	return receiver
 }
 
-// ranged returns what a range runs over. text/template would take an absent list for an empty one.
+// ranged returns what a range runs over. text/template would take an absent list for an empty one, and count up to a number that
+// a document has in place of a list.
 func (r *run) ranged(pipe string, variables int, v any) (any, error) {
 	switch v := v.(type) {
 	case numbered:
 		return v.inOrder(variables), nil
-	case written:
-		if n, ok := wholeOf(v); ok {
-			return n, nil
+	case whole, written:
+		if _, ok := wholeOf(v); ok {
+			return nil, fmt.Errorf("{{ range %s }}: it is a number, not a list: write the list in brackets; to count, write {{ range %s }}",
+				pipe, r.countingTo(operandOf(pipe)))
 		}
 		return nil, fmt.Errorf("{{ range %s }}: range can't iterate over %s", pipe, describe(v))
 	}
 	if missing(v) && len(r.missing) == 0 { // else the template continues, to name all values that are missing
-		return nil, fmt.Errorf("{{ range %s }}: the list is %w: if it is optional, use {{ with %[1]s }}{{ range . }}...{{ end }}{{ end }}", pipe, errAbsent)
+		return nil, fmt.Errorf("{{ range %s }}: the list is %w: if it is optional, use {{ if ne %[3]s nil }}{{ range %[1]s }}...{{ end }}{{ end }}",
+			pipe, errAbsent, operandOf(pipe))
 	}
 	return v, nil
+}
+
+// countingTo returns the call that lists the numbers from 0 to just below n.
+func (r *run) countingTo(n string) string {
+	if r.t.Functions == Confd {
+		return "seq 0 (sub " + n + " 1)"
+	}
+	return "loop " + n
 }
 
 // shown returns what is to be printed, unless text/template would write <no value>, an address or Go's notation of a map.
@@ -89,7 +112,7 @@ func (r *run) shown(pipe string, v any) (any, error) {
 		return fromFloat(scalar, fraction).String(), nil
 	}
 	if missing(v) {
-		return nil, fmt.Errorf("{{ %s }} is %w: use {{ with %[1]s }}{{ . }}{{ else }}...{{ end }}", pipe, errAbsent)
+		return nil, fmt.Errorf("{{ %s }} is %w: use {{ if ne %[3]s nil }}{{ %[1]s }}{{ else }}...{{ end }}", pipe, errAbsent, operandOf(pipe))
 	}
 	var standsIn error
 	s := size{left: 2 * MaxText, visit: func(text string) { standsIn = cmp.Or(standsIn, r.placeholders[text]) }}

@@ -142,8 +142,8 @@ type fallback struct {
 	expiries map[string]time.Time // of the values of the last text
 }
 
-// admit starts from a rendering that lacks all suspects, and adds those that can be rendered. It may start from a failure: safeLs, for
-// instance, fails until the first backend is added.
+// admit starts from a rendering that lacks all suspects, and adds those that can be rendered. It may start from a failure: the only safeLs
+// of a template, for instance, fails until the first backend is added.
 //
 // Known culprits come last, and only some of them are tried again. So the work grows with the new writes only.
 func (f *fallback) admit(ctx context.Context, next *rendering, suspects []record.ID, known []culprit) *rendering {

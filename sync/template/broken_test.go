@@ -27,7 +27,7 @@ func (s historyStore) Fetch(_ context.Context, versions map[string]record.Versio
 		if text == "" { // it was dropped
 			continue
 		}
-		if err := fn(mirror.File{Path: path, Version: v}, strings.NewReader(text)); err != nil {
+		if err := fn(mirror.File{Path: path, Version: v, Mode: s.past[pathVersion{path, v}].Mode}, strings.NewReader(text)); err != nil {
 			return err
 		}
 	}

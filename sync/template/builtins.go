@@ -71,6 +71,9 @@ func equalTo(a, b any) (bool, error) {
 	if same, alike := sameScalar(a, b); alike {
 		return same, nil
 	}
+	if (isNull(a) || isNull(b)) && missing(a) && missing(b) { // the test for absence, also in a map of texts
+		return true, nil
+	}
 	var out strings.Builder
 	if err := builtinEqual.Execute(&out, struct{ A, B any }{emptied(native(a)), emptied(native(b))}); err != nil {
 		return false, incompatible(a, b)

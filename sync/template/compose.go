@@ -77,6 +77,7 @@ func (s *Source) Compose(ctx context.Context, values mirror.Values) (f mirror.Fi
 	_, err = s.store.View(limited, func(now Reader) error {
 		now, next.read = s.noting(s.denialsOf(now))
 		next.Result, next.err = s.from(limited, earlierReader{s.keeping(now, kept), limited, earlier, values, templates, s.superseded.usable(s.latest())})
+		next.noteKeptAsRead()
 		return ctx.Err()
 	})
 	if err != nil {
@@ -110,7 +111,7 @@ var errNotKept = errors.New("the store does not have an earlier version any more
 // Get implements Reader.
 func (r earlierReader) Get(path string) (value Value, there bool, err error) {
 	v, pinned := r.values.Get(path)
-	if !pinned {
+	if kept, _ := findListed(r.emptied, path); !pinned || (!v.IsZero() && v == kept.Version) {
 		return r.keepingReader.Get(path)
 	}
 	if v.IsZero() {
@@ -138,6 +139,11 @@ func (r earlierReader) list(prefix string, texts, safe bool, fn func(Value) erro
 			if left[c.Path] == c.Version {
 				delete(left, c.Path)
 			}
+		}
+	}
+	for _, kept := range r.emptied { // only an empty safe list gets it
+		if left[kept.Path] == kept.Version {
+			delete(left, kept.Path)
 		}
 	}
 	err := r.keepingReader.list(prefix, texts, safe, func(value Value) error {

@@ -88,6 +88,10 @@ func (r *run) getv(key string, fallback ...string) (string, error) {
 // lookUp reads a value that may be missing. As in confd, there is none if the key is empty or no valid path: a part of it may come
 // from a variable that is not set.
 func (r *run) lookUp(key string) (Value, bool, error) {
+	key, err := r.withSelf(key)
+	if err != nil {
+		return Value{}, false, err
+	}
 	_, invalid := r.pathOf(key)
 	if key == "" || invalid != nil {
 		return Value{}, false, nil //nolint:nilerr // no value has such a path
@@ -108,7 +112,10 @@ func (r *run) gets(pattern string) ([]KV, error) {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return nil, errors.New("the pattern is not valid")
 	}
-	pattern = absolute(pattern)
+	pattern, err := r.withSelf(absolute(pattern))
+	if err != nil {
+		return nil, err
+	}
 	_, values, err := r.list(keyAbove(pattern), true, false)
 	list := []KV{}
 	for _, v := range values {
@@ -143,7 +150,10 @@ func (r *run) getvs(pattern string) ([]string, error) {
 // last slash is not listed itself, and the top has only what has nothing below.
 func (r *run) names(key string, dirs bool) ([]string, error) {
 	names := []string{}
-	key = absolute(key)
+	key, err := r.withSelf(absolute(key))
+	if err != nil {
+		return nil, err
+	}
 	prefix, values, err := r.list(key, false, false)
 	for _, v := range values {
 		name, _, more := strings.Cut(record.Relative(prefix, v.Path), "/")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"text/template"
 	"time"
@@ -108,18 +109,26 @@ func (r *run) keyExistsGet(key string) (*Pair, error) {
 func (r *run) safeLs(key string) ([]*Pair, error)   { return r.pairs(key, false, true) }
 func (r *run) safeTree(key string) ([]*Pair, error) { return r.pairs(key, true, true) }
 
-// pairs returns the values below a prefix, all or those without a further slash. A safe list would rather be out of date than empty: it
-// needs at least one value, and keeps renewed ones that may have expired only because this host is cut off.
+// pairs returns the values below a prefix, all or those without a further slash. A safe list keeps renewed values that may have expired
+// only because this host is cut off, see expired.go, and its last items if it has no others, see emptied.go.
 func (r *run) pairs(key string, all, safe bool) ([]*Pair, error) {
 	prefix, values, err := r.list(key, true, safe)
+	isItem := func(v Value) bool {
+		below := record.Relative(prefix, v.Path)
+		return below != "" && (all || !strings.Contains(below, "/"))
+	}
+	switch {
+	case !safe || key == "" || err != nil:
+	case slices.ContainsFunc(values, isItem):
+		r.hasSafeItems = true
+	default:
+		values, err = r.keepLast(prefix, isItem)
+	}
 	pairs := []*Pair{}
 	for _, v := range values {
-		if below := record.Relative(prefix, v.Path); below != "" && (all || !strings.Contains(below, "/")) {
-			pairs = append(pairs, &Pair{Path: r.keyOf(v.Path), Key: below, Value: v.Text, Exists: true})
+		if isItem(v) {
+			pairs = append(pairs, &Pair{Path: r.keyOf(v.Path), Key: record.Relative(prefix, v.Path), Value: v.Text, Exists: true})
 		}
-	}
-	if safe && key != "" && len(pairs) == 0 && err == nil {
-		r.addMissing(record.Join(prefix, ""))
 	}
 	return pairs, err
 }

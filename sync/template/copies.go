@@ -10,15 +10,16 @@ import (
 	"syncagent/sync/mirror"
 )
 
-// Beside the rendered file, three files of a Source have the texts of values: those of expiring, superseded and placed. Each follows the
-// text without being asked. An erasure reads them from the disk, since a write may have failed.
+// Beside the rendered file, four files of a Source have the texts of values: those of expiring, keptItems, superseded and placed. Each follows
+// the text without being asked. An erasure reads them from the disk, since a write may have failed.
 
 // unfinished follows the name of a file while package atomicfile writes it.
 const unfinished = ".new"
 
 // copyFiles returns the names of these files.
 func (s *Source) copyFiles() []string {
-	return slices.DeleteFunc([]string{s.expiring.file, s.superseded.file, s.placed.file}, func(name string) bool { return name == "" })
+	files := []string{s.expiring.file, s.emptied.file, s.superseded.file, s.placed.file}
+	return slices.DeleteFunc(files, func(name string) bool { return name == "" })
 }
 
 // tidyCopies removes what a crash has left of them. Call it before the first rendering, when nothing writes them.
@@ -65,7 +66,8 @@ func (s *Source) Copies(texts []mirror.GoodText, wanted func(path string) bool) 
 	if len(texts) > 0 { // a template that breaks is rendered from these again
 		addAll(s.remembered())
 	}
-	for _, v := range slices.Concat(s.superseded.all(), readListed(s.superseded.file), readListed(s.expiring.file), readInputValues(s.placed.file)) {
+	saved := slices.Concat(readListed(s.superseded.file), readListed(s.expiring.file), readListed(s.emptied.file), readInputValues(s.placed.file))
+	for _, v := range slices.Concat(s.superseded.all(), saved) {
 		add(v.Path, v.Version)
 	}
 	for _, file := range s.copyFiles() {

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"context"
 	"iter"
 	"maps"
 	"slices"
@@ -18,6 +19,9 @@ type keepingReader struct {
 	candidates []listedValue // by path
 	allSafe    bool          // Options.KeepsAll
 
+	emptied  []listedValue // what the empty lists of the last rendering keep, by path
+	findLast func(ctx context.Context, prefix string) ([]Value, error)
+
 	listed map[string]listedValue
 	added  map[string]listedValue // of the candidates
 	texts  map[string]string      // that Get has read
@@ -26,7 +30,7 @@ type keepingReader struct {
 // keeping returns the reader for one rendering.
 func (s *Source) keeping(store Reader, candidates []listedValue) *keepingReader {
 	return &keepingReader{
-		store: store, candidates: candidates, allSafe: s.o.KeepsAll,
+		store: store, candidates: candidates, allSafe: s.o.KeepsAll, emptied: s.emptied.all(), findLast: s.lastItems,
 		listed: map[string]listedValue{}, added: map[string]listedValue{}, texts: map[string]string{},
 	}
 }
@@ -121,6 +125,13 @@ type keeper interface {
 	// list is Reader.List. Safe says that the template has asked for the list with safeLs or safeTree.
 	list(prefix string, texts, safe bool, fn func(Value) error) error
 	keptInList(path string) (Value, bool)
+	// lastItems returns the values that a safe list keeps if it is empty, by path.
+	lastItems(ctx context.Context, prefix string) ([]Value, error)
+}
+
+// lastItems implements keeper.
+func (r *keepingReader) lastItems(ctx context.Context, prefix string) ([]Value, error) {
+	return r.findLast(ctx, prefix)
 }
 
 // keptInList returns a value that a list of this rendering has added. Templates list names and then need their values, above all

@@ -13,14 +13,14 @@ import (
 // name a datacenter.
 
 // visibleParts returns the prefixes of the store for Template.Keys.
-func visibleParts(root string, keys []string) ([]string, error) {
-	if len(keys) == 0 {
-		return []string{root}, nil
+func (r *run) visibleParts() ([]string, error) {
+	if len(r.t.Keys) == 0 {
+		return []string{r.root}, nil
 	}
-	parts := make([]string, len(keys))
-	for i, key := range keys {
+	parts := make([]string, len(r.t.Keys))
+	for i, key := range r.t.Keys {
 		var err error
-		parts[i], err = pathBelow(root, key)
+		parts[i], err = r.pathOf(key)
 		if err != nil {
 			return nil, fmt.Errorf("keys: %w", err)
 		}

@@ -42,10 +42,11 @@ func WithTTL(file string) (paths []string) {
 	return paths
 }
 
-// RemoveCopies removes the values that ended templates have saved in a directory to let others expire without the store.
+// RemoveCopies removes the values that ended templates have saved in a directory to let others expire without the store,
+// and those that their empty lists keep.
 func RemoveCopies(dir string) (err error) {
 	for _, file := range memoriesIn(dir) {
-		err = errors.Join(err, saveListed(file+inputsSuffix, nil))
+		err = errors.Join(err, saveListed(file+inputsSuffix, nil), saveListed(file+listsSuffix, nil))
 	}
 	return err
 }

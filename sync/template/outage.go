@@ -182,11 +182,14 @@ func (s *Source) Placed(text record.Version) {
 	r := p.fetched[text]
 	clear(p.fetched)
 	p.mu.Unlock()
-	if s.o.Once || s.inPlace().text == text {
-		return
-	}
 	if last := s.latest(); last.file.Version == text && last.err == nil {
 		r = last
+	}
+	if s.o.Once && r != nil && r.err == nil {
+		s.rememberItems(r.Used.safeItems())
+	}
+	if s.o.Once || s.inPlace().text == text {
+		return
 	}
 	if r == nil {
 		r = &rendering{}
@@ -207,8 +210,9 @@ func (s *Source) place(r *rendering) {
 		}
 		in.findLeased(p.leases)
 		in.leased = slices.DeleteFunc(in.leased, func(v Value) bool { // it has expired already, and only safe lists still have it
-			_, kept := findListed(r.added, v.Path)
-			return kept
+			_, added := findListed(r.added, v.Path)
+			_, kept := r.Used.kept[v.Path]
+			return added || kept
 		})
 	}
 	p.mu.Lock()
@@ -226,6 +230,16 @@ func (in *inputs) findLeased(leases *lease.Book) {
 			in.leased = append(in.leased, v.Value)
 		}
 	}
+}
+
+// below returns the values at and below a prefix whose texts are known, in no order.
+func (in *inputs) below(prefix string) (values []Value) {
+	for path, v := range in.values {
+		if v.hasText && record.Covers(prefix, path) {
+			values = append(values, v.Value)
+		}
+	}
+	return values
 }
 
 // Expired returns the values that had to leave the file by some time even without the store, with their expiries, by path.
@@ -261,8 +275,15 @@ func (s *Source) WithoutExpired(ctx context.Context, expired map[string]time.Tim
 			kept = append(kept, v)
 		}
 	}
+	lists := s.keeping(inputReader{in, expired}, sortListed(kept))
+	lists.findLast = func(_ context.Context, prefix string) ([]Value, error) {
+		if s.HasWithdrawn() { // the host has lost a right, and these may be its values
+			return nil, nil
+		}
+		return s.keepable(in.below(prefix)), nil
+	}
 	next := &rendering{edition: in.edition}
-	next.Result, next.err = s.from(ctx, earlierReader{keepingReader: s.keeping(inputReader{in, expired}, sortListed(kept)), templates: templates})
+	next.Result, next.err = s.from(ctx, earlierReader{keepingReader: lists, templates: templates})
 	if next.err != nil {
 		return mirror.File{}, next.err
 	}

@@ -209,7 +209,7 @@ func yamlScalar(n yamltext.Node) (any, error) {
 		return text, err
 	}
 	if i, ok := plainInt(text); ok {
-		return i, nil
+		return write(fromInt(int64(i), integer)), nil // range would count up to a Go integer
 	}
 	value, ok := yamlNumber(text)
 	switch {

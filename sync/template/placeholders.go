@@ -14,7 +14,7 @@ import (
 const placeholder = "<nil>"
 
 var (
-	errNull     = fmt.Errorf("it would print something that is %w: test it first, with `with` or `if`", errAbsent)
+	errNull     = fmt.Errorf("it would print something that is %w: %s", errAbsent, testFirst)
 	errNotation = errors.New("it would print a map or a pair in Go's notation: print its fields one by one, or write it as JSON")
 )
 

@@ -11,6 +11,7 @@ import (
 
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
+	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 )
 
@@ -23,7 +24,33 @@ type Pair struct {
 }
 
 // pathOf returns the path of the store for a key of the template, which may begin with a slash or not.
-func (r *run) pathOf(key string) (string, error) { return pathBelow(r.root, key) }
+func (r *run) pathOf(key string) (string, error) {
+	key, err := r.withSelf(key)
+	if err != nil {
+		return "", err
+	}
+	return pathBelow(r.root, key)
+}
+
+// withSelf puts the name of this host in place of {self} in a key. A key that a list has returned is data, and stays as it is.
+func (r *run) withSelf(key string) (string, error) {
+	if !selfpath.In(key) {
+		return key, nil
+	}
+	literal, invalid := pathBelow(r.root, key)
+	inForce := invalid == nil && r.t.literalSelf != nil && r.t.literalSelf(literal)
+	if inForce || !r.used.versions[literal].IsZero() {
+		return key, nil
+	}
+	name, err := r.self()
+	if err == nil && !selfpath.IsName(name) {
+		err = errors.New("the policy has no name for this host")
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", selfpath.Word, err)
+	}
+	return selfpath.Expand(key, name), nil
+}
 
 func pathBelow(root, key string) (string, error) {
 	return record.CleanPrefix(record.Join(root, strings.Trim(key, "/")))
@@ -40,18 +67,25 @@ func (r *run) get(key string) (Value, bool, error) {
 	}
 	v, there, err := r.from.Get(path)
 	if err != nil {
-		r.used.unread[path], r.used.readFailed = struct{}{}, true
-		r.readErr = fmt.Errorf("read %s: %w", path, err)
-		return v, false, r.readErr
+		r.used.unread[path] = struct{}{}
+		return v, false, r.readFailure(path, err)
 	}
 	v.Path = path
-	r.used.versions[path] = v.Version
+	if _, kept := r.used.kept[path]; there || !kept { // the text still has the version of its list
+		r.used.versions[path] = v.Version
+	}
 	if !there {
 		return v, false, r.checkSuffix(key, false)
 	}
 	r.used.withTexts = append(r.used.withTexts, []Value{v})
 	r.used.noteTimely(v)
 	return v, true, r.take(v)
+}
+
+// readFailure records that the store has refused a read or has not answered, and returns the error.
+func (r *run) readFailure(path string, err error) error {
+	r.readErr, r.used.readFailed = fmt.Errorf("read %s: %w", path, err), true
+	return r.readErr
 }
 
 // exists is get for a function that shows nothing of the value, and so cannot expose a private one.
@@ -71,6 +105,9 @@ func (r *run) need(key string) (Value, error) {
 	}
 	if !r.sees(v.Path) {
 		return v, fmt.Errorf("%s lies outside the template's keys: add it to them", v.Path)
+	}
+	if kept, inList := r.used.kept[v.Path]; inList {
+		return kept, r.take(kept)
 	}
 	if lists, ok := r.from.(keeper); ok {
 		if kept, inList := lists.keptInList(v.Path); inList {
@@ -122,22 +159,13 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 		if len(values) == cap(values) {
 			values = slices.Grow(values, len(values)) // append would grow a long list by a quarter at a time
 		}
-		if r.hidesListed && filemode.Private(v.Mode) {
-			v.Text, v.Mode = hiddenText, 0
-		}
 		values = append(values, v)
-		if !texts {
-			v.Mode = 0 // nothing of it can be in the file
-		}
-		if filemode.Private(v.Mode) {
-			r.used.privateListed = v.Path
-		}
-		return r.takeContent(v)
+		return r.takeListed(&values[len(values)-1], texts)
 	}
 	for _, part := range r.visibleIn(prefix) {
 		err = r.listStore(part, texts, safe, add)
 		if err != nil && !errors.Is(err, errTooLarge) {
-			r.readErr, r.used.readFailed = fmt.Errorf("read %s: %w", part, err), true
+			err = r.readFailure(part, err)
 		}
 		if err != nil {
 			break
@@ -154,6 +182,21 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 	r.used.add(values)
 	slices.SortFunc(values, func(a, b Value) int { return strings.Compare(a.Path, b.Path) })
 	return prefix, values, err
+}
+
+// takeListed counts a value of a list. It may hide its text, see showsOnlyNames.
+func (r *run) takeListed(listed *Value, texts bool) error {
+	if r.hidesListed && filemode.Private(listed.Mode) {
+		listed.Text, listed.Mode = hiddenText, 0
+	}
+	v := *listed
+	if !texts {
+		v.Mode = 0 // nothing of it can be in the file
+	}
+	if filemode.Private(v.Mode) {
+		r.used.privateListed = v.Path
+	}
+	return r.takeContent(v)
 }
 
 // take counts a value that was read by its name.
@@ -188,6 +231,9 @@ type Used struct {
 	safeLists map[string]struct{} // the prefixes of safeLs and safeTree
 	timely    map[string]struct{} // the paths with a TTL that were read in any other way
 
+	emptyLists []EmptyList
+	kept       map[string]Value // their items, by path
+
 	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
 
 	self string // the name of this host; empty: the template has not asked for it
@@ -210,7 +256,7 @@ func newUsed() Used {
 	return Used{
 		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
 		unread: map[string]struct{}{}, named: mirror.Values{}, variables: map[string]struct{}{},
-		safeLists: map[string]struct{}{}, timely: map[string]struct{}{},
+		safeLists: map[string]struct{}{}, timely: map[string]struct{}{}, kept: map[string]Value{},
 	}
 }
 

@@ -52,7 +52,7 @@ func TestAbsentFields(t *testing.T) {
 		{`{{ $v := .x }}{{ if $v }}a{{ end }}{{ if (.none).a }}a{{ end }}{{ with index . "x" }}a{{ end }}`, ""},
 		{`{{ range .empty }}a{{ else }}none{{ end }}{{ with .x }}{{ range . }}a{{ end }}{{ end }}`, "none"},
 		{`{{ range .x }}{{ end }}`, "!{{ range .x }}: the list is not there"},
-		{`{{ range $i, $v := .none }}{{ else }}{{ end }}`, "!{{ with .none }}{{ range . }}"},
+		{`{{ range $i, $v := .none }}{{ else }}{{ end }}`, "!{{ if ne .none nil }}{{ range .none }}"},
 		{`{{ $v := index . "x" }}{{ range $v }}{{ end }}`, absent},
 		{`{{ len .x }}`, absent}, {`{{ len .none }}`, absent}, {`{{ index .none "a" }}`, absent}, {`{{ slice .x 1 }}`, absent}, {`{{ lt .x 1 }}`, absent},
 		{`{{ .x | shellQuote }}`, "!<shellQuote .x>"},
@@ -195,7 +195,7 @@ func TestNumbers(t *testing.T) {
 		{`{{ if .zero }}a{{ end }}{{ with .zero }}a{{ end }}{{ or .zero "d" }} {{ and 1 .zero }} {{ not .price }}`, "d 0.00 false"},
 		{`{{ eq .port 5432 }} {{ eq .port 5432.0 }} {{ eq .price 1.1 }} {{ eq .id .next }} {{ gt .id .next }} {{ lt .price 2 }} {{ eq .zero 0 }}`, "true true true false true true true"},
 		{`{{ printf "%.0f %.0f %.2f %d %d" .port 3 .price .huge .zero }} {{ printf "%.0f" .id }}`, "5432 3 1.10 123456789012345678901234 0 9007199254740993"},
-		{`{{ range .seven }}{{ . }}{{ end }} {{ index .ports .zero }} {{ slice "abcdefgh" .seven }}`, "0123456 80 h"},
+		{`{{ index .ports .zero }} {{ slice "abcdefgh" .seven }}`, "80 h"},
 		{`{{ eq .port "5432" }}`, "!a number and a text"},
 	}
 	checkResults(t, Consul, append(both, []result{

@@ -63,6 +63,10 @@ type Options struct {
 	Mode uint16
 	// Memory is a file for what the last text was made of; empty: it is forgotten with the Source.
 	Memory string
+	// Lists is like Memory, for the last items of safe lists; see emptied.go. Unlike Memory, it also serves Once.
+	Lists string
+	// Strict says that an empty safe list keeps no value with a TTL.
+	Strict bool
 	// Keep says which expired values stay in the lists of safeLs and safeTree for now, see expired.go. If it is nil, none do.
 	Keep KeepRule
 	// KeepsAll extends Keep to every list. While the store cannot be read, renewed values that are read by name stay too.
@@ -93,6 +97,7 @@ type Source struct {
 	sinceGood, sinceInPlace comparer
 
 	expiring   *expiring
+	emptied    *keptItems
 	editions   *editions
 	superseded *superseded
 	placed     *placed
@@ -118,6 +123,7 @@ func NewSource(store Store, o Options) *Source {
 	return &Source{
 		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
 		superseded: openSuperseded(o.Memory), placed: newPlaced(o), fails: pause.NewSignal(), unprotected: map[string]bool{},
+		emptied: newKeptItems(o.Lists),
 	}
 }
 
@@ -201,6 +207,7 @@ func (s *Source) view(ctx context.Context, candidates []listedValue) (*rendering
 		next.denials = denials{first: denied.first, failed: denied.failed}
 		s.readForGood(next, r, candidates)
 		next.read = read
+		next.noteKeptAsRead()
 		return ctx.Err()
 	})
 	if err != nil {
@@ -240,6 +247,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	} else {
 		next.err = s.explainWithdrawn(ctx, next)
 	}
+	if next.err == nil && !s.o.Once {
+		s.rememberItems(slices.Collect(maps.Values(next.Used.kept))) // first: the other records lose them
+	}
 	if next.err == nil {
 		if err := s.rememberListed(ctx, next.listed); err != nil {
 			return nil, err
@@ -266,7 +276,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) {
 	t := s.o.Template
 	t.Name, t.Foreign = s.o.From, s.o.Stored
-	t.Self = s.hostName
+	t.Self, t.literalSelf = s.hostName, s.takesSelfLiterally()
 	var v Value
 	var file stamp
 	var source hostFile

@@ -167,3 +167,10 @@ func (r notingReader) List(prefix string, texts bool, fn func(Value) error) erro
 		return fn(v)
 	})
 }
+
+// noteKeptAsRead adds the items of empty lists to what the notingReader has seen.
+func (r *rendering) noteKeptAsRead() {
+	if r.read != nil {
+		maps.Copy(r.read, r.Used.kept)
+	}
+}

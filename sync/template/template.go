@@ -52,8 +52,10 @@ type Template struct {
 	// Foreign is a template whose author is not this host's operator, but any host that may write a value: it sees neither files nor
 	// environment variables of the host.
 	Foreign bool
-	// Self returns the name of this host in the policy. It may be nil.
+	// Self returns the name of this host in the policy, which {self} stands for in a key and in Keys. It may be nil.
 	Self func(context.Context) (string, error)
+
+	literalSelf func(path string) bool // see Source.takesSelfLiterally; may be nil
 }
 
 // Value is what a path of the store shows.
@@ -87,7 +89,7 @@ type Result struct {
 	versionMode uint16 // see Source.versionOf; 0: it is Mode
 }
 
-// MissingError says which values a template needs and the store does not have. `syncagent render` prints how to put the first one.
+// MissingError says which values a template needs and the store does not have. The path of a list ends with a slash.
 type MissingError struct{ Paths []string }
 
 func (e *MissingError) Error() string {
@@ -159,6 +161,8 @@ type run struct {
 	readErr     error // of the reader
 	foreign     error // why the template may not read the host; nil: it may
 
+	hasSafeItems bool // the store has a value for one of the safe lists
+
 	placeholders placeholders
 	twins        template.FuncMap // of the parsers, see optionalPrefix
 	bounds
@@ -175,15 +179,13 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	if strings.Contains(t.Text, "{\x00{") { // it would render as it is
 		return nil, fmt.Errorf("%s: it is UTF-16; save it as UTF-8", t.Name)
 	}
-	visible, err := visibleParts(root, t.Keys)
-	if err != nil {
-		return nil, err
-	}
-	return &run{
-		ctx: ctx, t: t, root: root, visible: visible, from: from, now: now, mode: record.MaxMode, tested: record.MaxMode,
+	r := &run{
+		ctx: ctx, t: t, root: root, from: from, now: now, mode: record.MaxMode, tested: record.MaxMode,
 		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
 		twins: template.FuncMap{},
-	}, nil
+	}
+	r.visible, err = r.visibleParts()
+	return r, err
 }
 
 func (r *run) execute() ([]byte, error) {
@@ -204,6 +206,7 @@ func (r *run) execute() ([]byte, error) {
 	r.count(parsed)
 	out := &output{run: r}
 	err = parsed.Execute(out, nil)
+	r.requireSafeItems()
 	switch {
 	case r.ctx.Err() != nil:
 		return nil, context.Cause(r.ctx)
@@ -222,7 +225,7 @@ var unsupported = []struct{ names, asks, instead string }{
 	{
 		"service services node nodes connect caRoots caLeaf datacenters partitions peerings exportedServices importedServices nomadService nomadServices " +
 			"byTag byPort byMeta",
-		"a service catalogue", "store the backends as values and list them with ls, as /usr/share/doc/syncagent/docs/backends.md shows",
+		"a service catalogue", "let the backends register themselves, and list them with safeLs, as /usr/share/doc/syncagent/docs/backends.md shows",
 	},
 	{
 		"secret secrets pkiCert nomadVar nomadVarList nomadVarListSafe nomadVarExists",

@@ -149,7 +149,7 @@ func TestRenderErrors(t *testing.T) {
 		{"a reason", `{{ sprig_fail "no port" }}`, "no port"},
 		{"a value as a reason", `{{ sprig_fail (key "secret") }}`, "the template refuses its values"},
 		{"own functions are not for the text", `{{ _leave }}`, `function "_leave" not defined`},
-		{"no field", `{{ with parseJSON "{\"a\": 1}" }}{{ .port }}{{ end }}`, "t:1:36: {{ .port }} is not there, or null: use {{ with .port }}"},
+		{"no field", `{{ with parseJSON "{\"a\": 1}" }}{{ .port }}{{ end }}`, "t:1:36: {{ .port }} is not there, or null: use {{ if ne .port nil }}"},
 		{"no field in a list", `{{ range ls "/" }}{{ with parseJSON "{\"a\": 1}" }}{{ .Value }}{{ end }}{{ end }}`, "{{ .Value }} is not there"},
 		{"no field without a list", `{{ with parseJSON "{\"a\": 1}" }}{{ range ls "none" }}{{ else }}{{ .Key }}{{ end }}{{ end }}`, "{{ .Key }} is not there"},
 		{"bad path", `{{ key "a/../secret" }}`, "bad path"},

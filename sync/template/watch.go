@@ -152,7 +152,7 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 		askKeep = time.After(askAfter)
 	}
 	good := r.good
-	polls := failing
+	polls := failing || len(r.Used.kept) > 0 // no change of the store says that a kept item was erased
 	for {
 		s.work.Allow(pollEvery)
 		select {

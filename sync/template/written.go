@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// A template holds a number as a Go integer if that prints as it was written, and else as a written. Only numberOf and this file know
-// the difference.
+// A template holds a number as a Go integer if that prints as it was written and is not from a document, and else as a whole or a
+// written. Only numberOf, ranged and this file know the difference.
 
 // whole is a whole number of JSON. Unlike other integers, it divides with a fraction.
 type whole int64

@@ -66,10 +66,14 @@ func alarmsOf(mirrors []state.Mirror, before mirrorAlarms, now time.Time) mirror
 		if !m.Gone.IsZero() && now.Sub(m.Gone) > restartTime {
 			found.add(alarmcode.MirrorGone, name, alarm.Alarm{Message: m.Status.GetLastError(), Reason: reasons.Of(m.Status.GetReason())})
 		}
-		found.addState(&m, before)
 		for code, fault := range m.Faults {
-			found.add(code, name, alarm.Alarm{Message: fault})
+			a := alarm.Alarm{Message: fault}
+			if code == alarmcode.MirrorIncomplete {
+				a.Cause = alarmcode.CauseEmptyList
+			}
+			found.add(code, name, a)
 		}
+		found.addState(&m, before) // its cause comes before an empty list
 		held := found[alarmcode.MirrorHeld][name]
 		wasStopped := held.Cause == alarmcode.CauseStopped || held.Cause == alarmcode.CauseServices
 		if waits := reasons.Of(m.Status.GetWaitReason()); wasStopped && !waits.IsZero() { // do not blame a value that is gone

@@ -100,6 +100,7 @@ func (s *Mirror) Source() string { return cmp.Or(s.Value, s.Status.GetPrefix()) 
 var FaultCodes = []string{
 	alarmcode.MirrorUnchecked, alarmcode.MirrorTooOpen, alarmcode.MirrorUnpublished, alarmcode.MirrorCutOff, alarmcode.ExpiryUnset,
 	alarmcode.Services, alarmcode.TriggerFiles, alarmcode.TriggerFailed,
+	alarmcode.MirrorIncomplete, // for an empty list of a template; the state raises it for all other causes
 }
 
 // TakesRollouts reports whether the files of a mirror take the steps of rollouts. Those of a mirror that publishes are its own.

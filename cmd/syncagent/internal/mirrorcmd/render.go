@@ -190,7 +190,7 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	}
 	if file == "" {
 		_, err = env.Stdout.Write(text)
-		return err
+		return cmp.Or(err, emptyListFailure(source))
 	}
 	device, err := safepath.OpenDevice(file)
 	if err == nil {
@@ -200,7 +200,19 @@ func renderInto(ctx context.Context, env *cli.Env, from, file string, f renderOp
 	if err != nil {
 		return fmt.Errorf("write %s: %w", file, ioerr.Reason(err))
 	}
-	return nil
+	return emptyListFailure(source)
+}
+
+// emptyListHint is the advice for a safe list without a value.
+const emptyListHint = "start a backend that registers there, as /usr/share/doc/syncagent/docs/backends.md shows; if the list may be empty, use ls or tree"
+
+// emptyListFailure stands in for the alarm of a template that follows: the text is there, but a safe list has no value.
+func emptyListFailure(source *template.Source) error {
+	lists := source.EmptyLists()
+	if len(lists) == 0 {
+		return nil
+	}
+	return api.Errorf("partly", "%s", mirrors.DescribeEmptyLists(lists)).WithHint(emptyListHint)
 }
 
 func render(ctx context.Context, env *cli.Env, from, file string, f renderOptions) error {
@@ -263,7 +275,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		}
 		chosen := fs.FileMode(t.FileMode)
 		hidden := filemode.KeepsOthersOut(fs.FileMode(mode)) || filemode.Private(chosen)
-		return previewRendering(env, file, text, hidden, f.preview.Reveal)
+		return cmp.Or(previewRendering(env, file, text, hidden, f.preview.Reveal), emptyListFailure(m.Template()))
 	}
 	err = m.Once(ctx)
 	if problems := m.Status().Problems; len(problems) > 0 && errors.Is(err, mirror.ErrIncomplete) { // it has but one file
@@ -273,7 +285,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		return api.Errorf(api.CodeInUse, "the agent or another process keeps %s up to date", file).
 			WithHint("`syncagent status` shows its template; --dry-run shows what this one would change")
 	}
-	return mirrorFailure(err)
+	return cmp.Or(mirrorFailure(err), emptyListFailure(m.Template()))
 }
 
 // isSpecial reports whether a file is a device, a pipe or a socket.
@@ -337,6 +349,9 @@ func renderFailure(err error, f renderOptions) error {
 		fallback = "getv KEY VALUE"
 	}
 	if missing, ok := errors.AsType[*template.MissingError](err); ok {
+		if strings.HasSuffix(missing.Paths[0], "/") {
+			return api.Errorf(api.CodeNotFound, "%w", err).WithHint(emptyListHint)
+		}
 		return api.Errorf(api.CodeNotFound, "%w", err).
 			WithHint("put it there: syncagent put %s VALUE; or use %s in the template", shell.Quote(missing.Paths[0]), fallback)
 	}
