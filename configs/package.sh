@@ -42,6 +42,7 @@ stage() {
 	put 644 configs/syncagent.sysusers usr/lib/sysusers.d/syncagent.conf
 	put 755 configs/acme-hook usr/share/syncagent/acme-hook
 	put 755 configs/dehydrated-hook usr/share/syncagent/dehydrated-hook
+	for f in configs/haproxy/*; do put 644 "$f" "usr/share/syncagent/haproxy/$(basename "$f")"; done
 	# Not in /etc: init and join write the configuration there, and an upgrade would ask about every host's, or replace it.
 	put 644 configs/syncagent.yaml usr/share/doc/syncagent/syncagent.yaml
 	install -d "$root/etc/syncagent"
@@ -187,6 +188,8 @@ $convert
 %files
 %defattr(-,root,root)
 %dir /etc/syncagent
+%dir /usr/share/syncagent
+%dir /usr/share/syncagent/haproxy
 %dir /usr/lib/systemd/system/syncagent*.service.d
 %config(noreplace) %attr(0600,root,root) /etc/syncagent/syncagent.yaml
 $(cd "$root" && find usr -type f | sed -e 's|^|/|' -e 's|.*/LICENSE$|%license &|' -e 's|.*/licenses.txt$|%license &|' -e 's|^/usr/share/doc/|%doc &|' | LC_ALL=C sort)

@@ -38,7 +38,10 @@ func (b balancers) which(script string) []string {
 	})
 }
 
-const editSettings = "syncagent edit /config/haproxy/haproxy.cfg --wait all"
+const (
+	storeTemplates = "syncagent import /usr/share/syncagent/haproxy"
+	editSettings   = "syncagent edit /config/haproxy/haproxy.cfg --wait all"
+)
 
 // readBackends: web3 comes from a setup with one file, and splits it before it gets the entries.
 func readBackends(r *reader) {
@@ -63,7 +66,7 @@ systemctl restart haproxy
 		r.entry("  registrations:"),
 		r.addEntries("admin: syncagent ls /backends/web --count | grep -x 3"),
 		example{begins: "admin$ syncagent ls"},
-		example{begins: "syncagent put /config/haproxy", on: "admin", then: "web3: syncagent get /config/haproxy/haproxy.cfg"},
+		example{begins: storeTemplates, on: "admin", then: "web3: syncagent get /config/haproxy/haproxy.cfg"},
 		example{
 			begins: "  templates:", then: onEach(threeHosts, "curl -sS localhost:8080 | grep 'Welcome to nginx'"),
 			adapt: func(block string) string {

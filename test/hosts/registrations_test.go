@@ -66,7 +66,7 @@ func TestRegistrations(t *testing.T) {
 func balanceShop(r *reader) {
 	const page = "docs/backends.md"
 	r.run("admin", editPolicy(typedAgain(r.t, page, "@hosts /backends")))
-	r.run("admin", typedAgain(r.t, page, "syncagent put /config/haproxy"))
+	r.run("admin", typedAgain(r.t, page, storeTemplates))
 	entries := func(begins string) string {
 		_, list, _ := strings.Cut(typedAgain(r.t, page, begins), "\n")
 		return list
@@ -80,7 +80,7 @@ func balanceShop(r *reader) {
 	add("\"@db\":\n  templates:\n", entries("  templates:"))
 
 	// A probe with a typo reaches no list.
-	r.run("admin", `syncagent services show >good; sed 's|//{address}/|//{address}:81/|' good | syncagent services apply - --wait all --timeout 5m 2>refusal || [ $? = 7 ]
+	r.run("admin", `syncagent services show >good; sed 's|//{address}:80/|//{address}:81/|' good | syncagent services apply - --wait all --timeout 5m 2>refusal || [ $? = 7 ]
 grep 'registration web: its probe fails' refusal; syncagent services apply good --wait all --timeout 5m`)
 }
 
