@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 
+	"syncagent/agent/api"
 	"syncagent/sync/spec"
 )
 
@@ -14,6 +15,9 @@ func (c *Config) checkRegistrations(k *check) {
 	for i := range c.Registrations {
 		r, key := &c.Registrations[i], fmt.Sprintf("registrations[%d]", i)
 		k.entry(r, key)
+		for _, f := range r.UnknownPlaceholders() {
+			k.warnings = append(k.warnings, Fault{Key: key + "." + f.Key, Message: f.Message})
+		}
 		if other := paths[r.Path]; other != "" && r.Path != "" {
 			k.add(key+".path", "%s is also that of %s", r.Path, other)
 			continue
@@ -21,4 +25,12 @@ func (c *Config) checkRegistrations(k *check) {
 		paths[r.Path] = key
 		k.name(names, key, r.Title())
 	}
+}
+
+// CheckPlaceholders refuses an unknown placeholder in a registration, unless that is among those in force.
+func (c *Config) CheckPlaceholders(inForce []RegistrationConfig) error {
+	if err := spec.CheckPlaceholders(c.Registrations, inForce); err != nil {
+		return api.Errorf(api.CodeBadConfig, "%s: %w", c.File, err)
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
+	"syncagent/sync/spec"
 )
 
 var (
@@ -54,7 +55,7 @@ func (e entry) fill(name string) (path, text string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	path, text = selfpath.Expand(filled[0], name), selfpath.Expand(filled[1], name)
+	path, text = selfpath.Expand(spec.Unescaped(filled[0]), name), selfpath.Expand(spec.Unescaped(filled[1]), name)
 	if err := record.CheckPath(path); err != nil {
 		return "", "", fmt.Errorf("path: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"syncagent/acl"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
+	"syncagent/sync/spec"
 )
 
 // Need is a right that the hosts of a service must have.
@@ -53,7 +54,7 @@ func RegistrationNeed(pattern string) Need {
 	if before, _, found := strings.Cut(pattern, "{address}"); found {
 		pattern = path.Dir(before + "x")
 	}
-	return Need{pattern, acl.Write}
+	return Need{spec.Unescaped(pattern), acl.Write}
 }
 
 // UsesAll reports whether the service uses every value below the paths of its needs. A template uses only those that its text names.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"syncagent/internal/selfpath"
+	"syncagent/sync/spec"
 )
 
 // IsRegistration reports whether the outline is that of a registration.
@@ -35,7 +36,7 @@ const anyAddress = `(\d+\.\d+\.\d+\.\d+|\[?[0-9a-f]*:[0-9a-f]*:[0-9a-f:]*\]?)`
 
 // isPathOf reports whether the host with this name may write this registration at a path.
 func (o Outline) isPathOf(name, at string) bool {
-	own := selfpath.Expand(o.from, name)
+	own := selfpath.Expand(spec.Unescaped(o.from), name)
 	if fixed, _, _ := strings.Cut(own, "{"); !strings.HasPrefix(at, fixed) {
 		return false
 	}

@@ -24,6 +24,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/sys/git"
 	"syncagent/internal/text/lazyregexp"
+	"syncagent/internal/text/placeholder"
 )
 
 // Limits of a deploy file.
@@ -132,7 +133,10 @@ func (f *file) beside(name string) string {
 }
 
 func (d *directory) complete(checkouts *git.Checkouts) (err error) {
-	d.Prefix, err = record.CleanPrefix(d.Prefix)
+	if err := placeholder.Check(d.Prefix); err != nil { // a deploy writes once for all hosts
+		return fmt.Errorf("prefix: %w", err)
+	}
+	d.Prefix, err = record.CleanPrefix(placeholder.Unescape(d.Prefix))
 	if err != nil {
 		return err
 	}

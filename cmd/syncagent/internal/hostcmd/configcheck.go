@@ -48,6 +48,9 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheck
 	if err != nil {
 		return err
 	}
+	if err := cfg.CheckPlaceholders(nil); err != nil {
+		return err
+	}
 	unreadable, err := systemd.Agent.Unreadable(ctx, &cfg)
 	if err != nil {
 		return err

@@ -170,6 +170,9 @@ func compare(ctx context.Context, env *cli.Env, name string, next policyedit.Pol
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkPlaceholders(); err != nil {
+		return nil, err
+	}
 	c.groups = slices.Concat(c.file.Groups(), c.before.groups) // a group that the file no longer names must learn that
 	slices.Sort(c.groups)
 	c.groups = slices.Compact(c.groups)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"syncagent/agent/api"
 	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -41,6 +42,15 @@ func compareRoles(comparer services.Comparer, before, after *role) []services.Ch
 // roleOf returns the entries of a group as they are written.
 func roleOf(file *services.File, group string) *role {
 	return &role{file.Of(group), file.RegistrationsOf(group)}
+}
+
+// checkPlaceholders refuses an unknown placeholder in a registration, unless the published file has it already.
+func (c *comparison) checkPlaceholders() error {
+	published, _ := c.before.newest.File() // it has no entries after an error
+	if err := spec.CheckPlaceholders(c.file.RegistrationsOf(c.file.Groups()...), published.RegistrationsOf(published.Groups()...)); err != nil {
+		return api.Errorf(api.CodeBadConfig, "%s: %w", c.name, err)
+	}
+	return nil
 }
 
 // showRegistrations is showPlan for registrations.

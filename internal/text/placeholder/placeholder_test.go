@@ -1,0 +1,31 @@
+package placeholder
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUnknownPlaceholdersAreRefused(t *testing.T) {
+	for text, named := range map[string]string{
+		"{hostname}": "{hostname}", "{self}:{ip}": "{ip}", "${HOST_NAME}": "{HOST_NAME}", "{{ .Address }}": "{ .Address }", "{ self }": "{ self }",
+		"{Self}": "{Self}", `{"host": "{host}"}`: "{host}", `\{a} {b}`: "{b}",
+	} {
+		if err := Check(text, "{self}"); err == nil || !strings.Contains(err.Error(), `write \`+named+",") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestOtherBracesAreText(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"a": {"b": "{self}"}, "c": {}}`: "", "{a: 1}": "", `up{job="web"}`: "", "a{2,3}": "", `DOMAIN\{self}`: "", `a\b`: "",
+		`/users/\{id}`: "/users/{id}", `{\{ name }}`: "{{ name }}",
+	} {
+		if want == "" {
+			want = text
+		}
+		if got, err := Unescape(text, "{self}"), Check(text, "{self}"); got != want || err != nil {
+			t.Errorf("%s gives %s, %v; want %s", text, got, err, want)
+		}
+	}
+}
