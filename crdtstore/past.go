@@ -49,7 +49,7 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 			case err != nil:
 				return nil, err
 			case !item.Deleted:
-				return &item, nil
+				return n.markRegistered(&item)
 			case !item.Expires.IsZero():
 				return nil, nil
 			}
@@ -62,7 +62,7 @@ func (n *Snapshot) BeforeDelete(prefix string, fn func(Item) error) error {
 		if err != nil || !lost {
 			return nil, err
 		}
-		return &Item{Path: l.path, Size: -1}, nil
+		return n.markRegistered(&Item{Path: l.path, Size: -1})
 	}, fn)
 }
 
@@ -86,13 +86,14 @@ func (n *Snapshot) mayHaveHadValue(path record.Tag, first record.Version) (bool,
 // Changed calls fn for every path that prefix covers and that has changed since a time, with what it showed then: Deleted if
 // that is known to be nothing, or has expired since; Size -1 if its history is gone. Rights are those of now. A Deleted item has
 // Renewed set if the path has a value with a TTL now, and either had one then or is being renewed: a restore must leave that alone.
+// So it must if Registration is set, which here also says that the path is Registered now.
 func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) error {
 	newer := func(_ string, shown schema.Shown) bool { return shown.Version.HLC.Milli() > since.UnixMilli() }
 	moment := n.compactedSince(since)
 	find := func(l *listed) error { return n.findAt(l, moment) }
 	return n.each(prefix, newer, find, func(l *listed) (*Item, error) {
 		if l.gone {
-			return &Item{Path: l.path, Size: -1}, nil
+			return n.markRegistered(&Item{Path: l.path, Size: -1})
 		}
 		now, err := n.itemOf(l.path, l.slot, true)
 		if err != nil {
@@ -103,7 +104,7 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 			return nil, err
 		}
 		if !then.Deleted || now.Expires.IsZero() {
-			return &then, nil
+			return n.markRegistered(&then)
 		}
 		stays := then.Expires.After(since) || l.thinned // a delete would not be the state of that time either
 		if !stays && l.renewed {
@@ -112,6 +113,7 @@ func (n *Snapshot) Changed(prefix string, since time.Time, fn func(Item) error) 
 		if stays {
 			then.Renewed = now.Version.HLC.Time()
 		}
+		then.Registration = now.Registration
 		return &then, err
 	}, fn)
 }

@@ -28,7 +28,8 @@ type PathChange struct {
 	// Displaces is set if that version would take the place of a value or a delete.
 	Displaces bool
 	// Unregistered is set, in place of all of these, if a registration wins the path now and ends. It does not end by the policy alone
-	// if Then is set.
+	// if Then is set. One change that has no other field stands for the versions that may be such registrations, and that would stay
+	// because this agent may not read them.
 	Unregistered bool
 }
 
@@ -47,8 +48,12 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, count bool, fn
 	then.Allowed = func(s *view.Slot) bool { return next.Allowed(s.Author, s.Tags, s.Version) }
 	var withdrawn []*view.Slot // of the present path: anybody can draft a policy, so they stay hidden
 	then.Reads = func(s *view.Slot) bool { return next.MayRead(n.s.self, s.Tags) && !slices.Contains(withdrawn, s) }
+	mayHide := false
 	err := n.eachPath(ctx, func(slots []*view.Slot) error {
 		winner := winnerOf(slots, now)
+		if !mayHide && n.mayHideRegistration(winner, next) {
+			mayHide = n.mayHideRegistration(winnerOf(slots, then), next)
+		}
 		if count && winner != nil {
 			n.countLive(live, winner, next)
 		}
@@ -100,6 +105,9 @@ func (n *Snapshot) Preview(ctx context.Context, next *acl.Policy, count bool, fn
 		}
 		return fn(change)
 	})
+	if err == nil && mayHide {
+		err = fn(PathChange{Unregistered: true})
+	}
 	return live, err
 }
 

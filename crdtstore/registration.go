@@ -37,8 +37,57 @@ func (n *Snapshot) isRegistration(s *view.Slot) bool {
 	return err == nil && c.IsRegistration()
 }
 
-// endedRegistrations returns the authors whose registration at a path ends with next: they lose their place, and may no longer write there.
-// The newest version of an author decides. Nothing of such an author is lost there, or needs to be kept. The highest slot comes first.
+// Registered reports whether the value of a path is a registration. Without a value, the last one counts that this agent still holds,
+// even if it has expired or is void.
+func (n *Snapshot) Registered(path string) (bool, error) {
+	slots, err := n.slots(n.s.network.PathKey(path))
+	if err != nil {
+		return false, n.corrupt(path, err)
+	}
+	var failed error
+	if winner := winnerOf(slots, n.viewRules(&failed)); winner != nil && n.mayBeValue(winner) {
+		return n.isRegistration(winner), failed
+	}
+	for _, s := range slots {
+		if !s.Has() {
+			continue
+		}
+		c, err := s.Read(n.read)
+		if err == nil && (c.IsRegistration() || c.Kind != record.KindDelete) {
+			return c.IsRegistration(), failed
+		}
+	}
+	return false, failed
+}
+
+// markRegistered sets Registration in an earlier state of a path, which may be nil, if the path belongs to a registration.
+func (n *Snapshot) markRegistered(then *Item) (*Item, error) {
+	if then == nil || then.Registration {
+		return then, nil
+	}
+	var err error
+	then.Registration, err = n.Registered(then.Path)
+	return then, err
+}
+
+// endsWith reports whether next would end a registration in this slot: its author loses its place, and may no longer write there. A
+// retired host has lost it already, but its revocation must not keep what the retirement has missed.
+func (n *Snapshot) endsWith(s *view.Slot, next *acl.Policy) bool {
+	revokes := next.Revoked(s.Author) && !n.policy.Revoked(s.Author)
+	return (revokes || n.policy.LosesPlace(s.Author, next)) && !next.MayWrite(s.Author, s.Tags)
+}
+
+// mayHideRegistration reports whether a slot, which may be nil, could be a registration that ends with next, and that this agent may not read.
+func (n *Snapshot) mayHideRegistration(s *view.Slot, next *acl.Policy) bool {
+	if s == nil || s.Has() || n.policy.MayRead(n.s.self, s.Tags) {
+		return false
+	}
+	isHost := n.policy.Member(s.Author) || !n.policy.Live(s.Author)
+	return isHost && n.endsWith(s, next) && !slices.Contains(s.Tags, n.s.network.PathKey("/.sys"))
+}
+
+// endedRegistrations returns the authors whose registration at a path ends with next. The newest version of an author decides.
+// Nothing of such an author is lost there, or needs to be kept. The highest slot comes first.
 func (n *Snapshot) endedRegistrations(slots []*view.Slot, next *acl.Policy) (authors []record.PublicKey) {
 	var seen []record.PublicKey
 	for _, s := range slots {
@@ -46,7 +95,7 @@ func (n *Snapshot) endedRegistrations(slots []*view.Slot, next *acl.Policy) (aut
 			continue
 		}
 		seen = append(seen, s.Author)
-		if n.policy.LosesPlace(s.Author, next) && !next.MayWrite(s.Author, s.Tags) && n.isRegistration(s) {
+		if n.endsWith(s, next) && n.isRegistration(s) {
 			authors = append(authors, s.Author)
 		}
 	}

@@ -26,7 +26,8 @@ type shown struct {
 	outdated bool  // a newer version is on its way: even the same content has to be written
 	keyless  bool  // the value is small and public, and has no private key
 
-	recognised bool // see filemode.Decision
+	recognised   bool // see filemode.Decision
+	registration bool
 }
 
 // shownBy describes an entry, which has its value unless that is large.
@@ -34,6 +35,7 @@ func shownBy(e *apiv1.Entry) shown {
 	s := shown{sum: sha256.Sum256(e.GetValue()), mode: e.GetMode(), version: e.GetVersion()}
 	s.expires = e.GetExpires().AsTime().UnixMilli()
 	s.outdated, s.recognised = e.GetOutdated(), e.GetRecognised()
+	s.registration = e.GetRegistration()
 	if e.GetLarge() {
 		copy(s.sum[:], e.GetLargeId())
 	} else if !filemode.Private(s.mode) {
@@ -154,6 +156,14 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	paths, err = i.withoutRegistered(ctx, paths, have)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(i.waits, func(path string, _ incoming) bool {
+		_, stays := slices.BinarySearch(paths, path)
+		return !stays
+	})
 	modes, err := i.decideModes(ctx, i.waits, have)
 	if err != nil {
 		return err

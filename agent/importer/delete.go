@@ -56,7 +56,7 @@ func (i *Importer) gone(ctx context.Context, c *census, skipped []string) (paths
 // withoutRegistrations has to ask the agent, because a list of names does not show which paths are registrations.
 func (i *Importer) withoutRegistrations(ctx context.Context, paths []string) ([]string, error) {
 	if i.stored != nil {
-		return slices.DeleteFunc(paths, func(path string) bool { return i.stored.registered[path] }), nil
+		return slices.DeleteFunc(paths, func(path string) bool { return i.stored.values[path].registration }), nil
 	}
 	registered := map[string]bool{}
 	for some := range slices.Chunk(paths, batch.MaxPaths) {

@@ -37,6 +37,9 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if err != nil {
 		return err
 	}
+	if left, err := i.withoutRegistered(ctx, []string{path}, have); len(left) == 0 {
+		return err
+	}
 	hasKey, searched := i.largeKeys[path]
 	if !searched && !v.Chosen {
 		hasKey, err = batch.HasKey(nil, value)

@@ -76,7 +76,7 @@ func (r *Rehearsal) differences(stored Stored, isRight func(path, version string
 	}
 	for path, has := range stored.values {
 		_, hasFile := r.wanted[path]
-		spared := stored.registered[path] || record.AnyCovers(r.skipped, path) || record.HiddenBelow(r.selection.prefix, path)
+		spared := has.registration || record.AnyCovers(r.skipped, path) || record.HiddenBelow(r.selection.prefix, path)
 		if !hasFile && !spared && has.expires == 0 {
 			paths = append(paths, path)
 		}

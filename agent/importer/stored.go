@@ -53,8 +53,7 @@ func (s Selection) checkedNames() *apiv1.ListRequest {
 type Stored struct {
 	Err error // why this host cannot tell
 
-	values     map[string]shown
-	registered map[string]bool // those of values that are registrations
+	values map[string]shown
 }
 
 // ReadStored reads several selections. It returns an error only if that concerns all of them.
@@ -66,7 +65,7 @@ func ReadStored(ctx context.Context, s Session, all []Selection) ([]Stored, erro
 func (s Session) readStored(ctx context.Context, all []Selection, wanted func(path, version string) bool) ([]Stored, error) {
 	stored := make([]Stored, len(all))
 	for n := range stored {
-		stored[n] = Stored{values: map[string]shown{}, registered: map[string]bool{}}
+		stored[n] = Stored{values: map[string]shown{}}
 	}
 	complete := s.hasNoGaps(ctx, all) // first, because it waits for values that are on their way
 	if !complete {
@@ -124,9 +123,6 @@ func (s Session) readSome(ctx context.Context, paths []string, owners map[string
 
 func (s *Stored) add(e *apiv1.Entry) {
 	s.values[e.GetPath()] = shownBy(e)
-	if e.GetRegistration() {
-		s.registered[e.GetPath()] = true
-	}
 	if e.GetOutdated() {
 		s.Err = cmp.Or(s.Err, api.NotArrivedError(e.GetPath(), 1))
 	}

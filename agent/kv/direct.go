@@ -63,6 +63,11 @@ func (d *Direct) Known(ctx context.Context, versions []*apiv1.KnownRequest_Versi
 	return d.service.known(ctx, d.service.Store.Policy(), versions)
 }
 
+// Registered returns those of some paths that belong to a registration.
+func (d *Direct) Registered(ctx context.Context, paths []string) ([]string, error) {
+	return d.service.registered(ctx, d.service.Store.Policy(), paths)
+}
+
 // PathModes returns what puts without a mode would keep. Keyed are the paths whose new values have a private key.
 func (d *Direct) PathModes(ctx context.Context, paths []string, keyed ...string) (modes []*apiv1.PathMode, err error) {
 	all, err := d.service.Store.ModesOf(ctx, paths, keyed...)

@@ -110,6 +110,13 @@ func (s *Service) Restore(ctx context.Context, r *connect.Request[apiv1.RestoreR
 	if err != nil {
 		return nil, err
 	}
+	registered, err := s.registered(ctx, s.Store.Policy(), []string{path})
+	if err != nil {
+		return nil, err
+	}
+	if item.Registration || len(registered) > 0 {
+		return nil, api.RegistrationError(path)
+	}
 	op.Value, op.Mode = item.Value, item.Mode // no mode says nothing of now
 	op.Expires, op.Recognised = item.Expires, item.Recognised
 	if item.Chunks != nil {

@@ -29,8 +29,43 @@ func (s *Service) Known(ctx context.Context, r *connect.Request[apiv1.KnownReque
 	if err != nil {
 		return nil, err
 	}
+	registered, err := s.registered(ctx, p, r.Msg.GetRegisteredAmong())
+	if err != nil {
+		return nil, err
+	}
 	incoming, err := s.incoming(ctx, r.Msg.GetIncomingBelow())
-	return Respond(&apiv1.KnownResponse{Answers: answers, Incoming: incoming}, err)
+	return Respond(&apiv1.KnownResponse{Answers: answers, Incoming: incoming, Registered: registered}, err)
+}
+
+// registered returns those of some paths that the caller may read, and that belong to a registration.
+func (s *Service) registered(ctx context.Context, p *acl.Policy, paths []string) (found []string, err error) {
+	if len(paths) > api.MaxKnown {
+		return nil, BadRequest("registered_among: want at most %d paths, not %d", api.MaxKnown, len(paths))
+	}
+	if len(paths) == 0 {
+		return nil, nil
+	}
+	snap, err := s.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	for _, path := range paths {
+		if err := record.CheckPath(path); err != nil {
+			return nil, err
+		}
+		if !p.MayReadPath(s.Self, path) || (!s.direct && !s.reads(ctx, p, path)) {
+			continue
+		}
+		is, err := snap.Registered(path)
+		if err != nil {
+			return nil, err
+		}
+		if is {
+			found = append(found, path)
+		}
+	}
+	return found, nil
 }
 
 func (s *Service) known(ctx context.Context, p *acl.Policy, asked []*apiv1.KnownRequest_Version) (answers []*apiv1.KnownResponse_Answer, err error) {

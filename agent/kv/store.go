@@ -85,6 +85,7 @@ type Snapshot interface {
 	Shown(path string) (v record.Version, visible bool, err error)
 	Revoked(path string, v record.Version) (bool, error)
 	Erased(path string, v record.Version) bool
+	Registered(path string) (bool, error)
 
 	// What the snapshot lacks.
 	Lookup(path string) (crdtstore.Lookup, error)

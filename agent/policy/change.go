@@ -22,6 +22,7 @@ type change struct {
 	origin     *acl.File          // what the new text is made from, if that is not the text in force
 	reviewed   []acl.Keep         // versions that the admin keeps, even if their author is revoked
 	distrusted []record.PublicKey // revoked keys of which only the reviewed versions stay
+	alreadyOut record.PublicKey   // the revoked or retired key that a repeated command names
 	merge      mergeMode
 	handover   handoverMode
 	mayRepeat  bool // a text that says the same as the one in force is not signed

@@ -44,6 +44,7 @@ func (p *change) guardLoss(ctx context.Context, o lossOptions) error {
 	e, unknown := settle(ctx, p, o, previewOptions{askReaders: o.revokes == "", voided: routine || o.keep || o.keepAll})
 	p.Losses = e.Losses
 	p.noteUnregistered(e)
+	p.Unseen = p.Unseen || (unknown != nil && o.revokes == "" && p.now != nil && len(removedBy(p.network, p.now.File, p.next)) > 0)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

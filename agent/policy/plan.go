@@ -103,7 +103,13 @@ type Plan struct {
 
 // Plan makes the text of an edit, and runs its guards. An error means that the edit has led to no text, as with an outdated file.
 // A text that a guard refuses is no error: see Refusal.
-func (b *Base) Plan(ctx context.Context, edit Edit) (*Plan, error) { return b.plan(ctx, edit, toSign) }
+func (b *Base) Plan(ctx context.Context, edit Edit) (*Plan, error) {
+	plan, err := b.plan(ctx, edit, toSign)
+	if err == nil && (plan.Text == nil || !plan.change.alreadyOut.IsZero()) {
+		plan.change.noteRemaining(ctx)
+	}
+	return plan, err
+}
 
 // DryRun is Plan for a text that is not to be signed. It also refuses a text whose losses the agent cannot tell.
 func (b *Base) DryRun(ctx context.Context, edit Edit) (*Plan, error) {

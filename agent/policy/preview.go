@@ -75,7 +75,7 @@ func (p *change) preview(ctx context.Context, o previewOptions) (*effect, error)
 			}
 		}
 		if o.changes != nil {
-			*o.changes = append(*o.changes, r.GetChanges()...)
+			*o.changes = append(*o.changes, slices.DeleteFunc(slices.Clone(r.GetChanges()), standsForUnseen)...)
 		}
 		return e.add(r)
 	}

@@ -18,6 +18,7 @@ type Report struct {
 
 	Losses    Losses
 	Leftovers Leftovers        // to delete once the text is in force
+	Unseen    bool             // a host that loses its place may have more registrations, which the agent or the caller may not read
 	Closed    []acl.Invitation // retired by the text, because a host that it puts out could return by them
 
 	// Each of these comes from one edit.

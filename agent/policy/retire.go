@@ -23,6 +23,9 @@ func (r Retire) text(ctx context.Context, p *change) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !p.now.Live(key) {
+		p.alreadyOut = key
+	}
 	until := r.At.Add(time.Second) // the text has whole seconds
 	if i, invites := p.now.File.Invitation(key); invites {
 		until = until.Add(acl.InvitationGrace)

@@ -41,6 +41,9 @@ func (r Revoke) text(ctx context.Context, p *change) ([]byte, error) {
 		return nil, err
 	}
 	p.Revoked = target
+	if target.Already {
+		p.alreadyOut = target.Key
+	}
 	p.distrusted, err = r.distrusted(ctx, p, target)
 	if err != nil {
 		return nil, err

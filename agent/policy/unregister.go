@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services"
 )
 
@@ -15,10 +16,19 @@ import (
 // Leftovers are the paths that a policy does not empty, each with the peer IDs of the authors whose values have to go.
 type Leftovers map[string][]string
 
+// standsForUnseen reports whether a change is no path, but says that versions stay which the agent cannot tell from registrations.
+func standsForUnseen(c *apiv1.PathChange) bool {
+	return c.GetUnregistered() && c.GetNow() == nil && c.GetThen() == nil
+}
+
 // noteUnregistered takes the registrations that end by the effect of the text.
 func (p *change) noteUnregistered(e *effect) {
 	var paths Paths
 	for _, c := range e.unregistered {
+		if standsForUnseen(c) {
+			p.Unseen = true
+			continue
+		}
 		if c.GetNow() != nil {
 			paths.add(c)
 		}
@@ -53,6 +63,7 @@ func (p *change) noteLostRegistration(ctx context.Context, lost services.Outline
 	}
 	authors, err := lost.Registered(ctx, p.services(), names)
 	if err != nil {
+		p.Unseen = true
 		p.risk(Unverified, fmt.Sprintf("the values of the %s may stay, since they cannot be listed: %s", lost, api.ErrorOf(err).Message))
 	}
 	for path, author := range authors {

@@ -22,6 +22,9 @@ func (s Source) Write(ctx context.Context, edits []mirror.Edit) (record.Version,
 	if err := s.checkHidden(ctx, edits); err != nil {
 		return record.Version{}, err
 	}
+	if err := s.checkRegistered(ctx, edits); err != nil {
+		return record.Version{}, err
+	}
 	ops := make([]*apiv1.Op, len(edits))
 	for i := range edits {
 		ops[i] = opOf(&edits[i])
@@ -52,6 +55,19 @@ func (s Source) KeptModes(ctx context.Context, paths []string) (map[string]uint1
 		}
 	}
 	return kept, nil
+}
+
+// checkRegistered refuses edits of paths that belong to a registration. A file would make an ordinary value of it, which outlasts its host.
+func (s Source) checkRegistered(ctx context.Context, edits []mirror.Edit) error {
+	paths := make([]string, len(edits))
+	for i, e := range edits {
+		paths[i] = e.Path
+	}
+	registered, err := s.agent().Registered(ctx, paths)
+	if len(registered) > 0 {
+		return fmt.Errorf("%w: it belongs to a registration, which only its host writes; undo the change of the file, or exclude it", mirror.ErrRefused)
+	}
+	return editError(err)
 }
 
 // checkHidden refuses edits that would replace a hidden value: one that this host may not read, and that was written after the edit's

@@ -1126,7 +1126,8 @@ type Entry struct {
 	Renewed *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=renewed,proto3" json:"renewed,omitempty"`
 	// True only in history, beside dropped: an admin has erased the version.
 	Erased bool `protobuf:"varint,30,opt,name=erased,proto3" json:"erased,omitempty"`
-	// The value is a registration, which its author keeps about itself.
+	// The value is a registration, which its author keeps about itself. In a list with changed_since or before_delete, it also says
+	// that the path has one now, or that its last value was one.
 	Registration bool `protobuf:"varint,31,opt,name=registration,proto3" json:"registration,omitempty"`
 	// The value is private only because a private key was recognised in it. A mirror may let the group of its file read it.
 	Recognised    bool `protobuf:"varint,32,opt,name=recognised,proto3" json:"recognised,omitempty"`
@@ -2080,8 +2081,10 @@ type KnownRequest struct {
 	Versions []*KnownRequest_Version `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
 	// A prefix: also name the large values below it that are on their way.
 	IncomingBelow string `protobuf:"bytes,2,opt,name=incoming_below,json=incomingBelow,proto3" json:"incoming_below,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// At most 1000 paths: also name those of them that belong to a registration.
+	RegisteredAmong []string `protobuf:"bytes,3,rep,name=registered_among,json=registeredAmong,proto3" json:"registered_among,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *KnownRequest) Reset() {
@@ -2128,10 +2131,19 @@ func (x *KnownRequest) GetIncomingBelow() string {
 	return ""
 }
 
+func (x *KnownRequest) GetRegisteredAmong() []string {
+	if x != nil {
+		return x.RegisteredAmong
+	}
+	return nil
+}
+
 type KnownResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With incoming_below: up to 2,000 that the caller may read, without those that no reachable host seems to have.
 	Incoming []*KnownResponse_Incoming `protobuf:"bytes,2,rep,name=incoming,proto3" json:"incoming,omitempty"`
+	// With registered_among: the paths that the caller may read, and whose value is a registration, or whose last one was.
+	Registered []string `protobuf:"bytes,3,rep,name=registered,proto3" json:"registered,omitempty"`
 	// In the order of the request.
 	Answers       []*KnownResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2171,6 +2183,13 @@ func (*KnownResponse) Descriptor() ([]byte, []int) {
 func (x *KnownResponse) GetIncoming() []*KnownResponse_Incoming {
 	if x != nil {
 		return x.Incoming
+	}
+	return nil
+}
+
+func (x *KnownResponse) GetRegistered() []string {
+	if x != nil {
+		return x.Registered
 	}
 	return nil
 }
@@ -8554,7 +8573,8 @@ type PathChange struct {
 	// That version would take the place of a value or a delete.
 	Displaces bool `protobuf:"varint,7,opt,name=displaces,proto3" json:"displaces,omitempty"`
 	// A registration wins the path now, and ends: its author loses its place in the policy. That is no loss. If `then` is set, the
-	// policy alone does not empty the path, so it has to be deleted.
+	// policy alone does not empty the path, so it has to be deleted. Without `now` and `then`, it stands for all versions of such authors
+	// that would stay, and that the agent may not read: they may be registrations.
 	Unregistered  bool `protobuf:"varint,8,opt,name=unregistered,proto3" json:"unregistered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -16769,15 +16789,19 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"HostsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd9\x01\n" +
 	"\fKnownRequest\x12>\n" +
 	"\bversions\x18\x01 \x03(\v2\".syncagent.v1.KnownRequest.VersionR\bversions\x12%\n" +
-	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x1a7\n" +
+	"\x0eincoming_below\x18\x02 \x01(\tR\rincomingBelow\x12)\n" +
+	"\x10registered_among\x18\x03 \x03(\tR\x0fregisteredAmong\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xb0\x06\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xd0\x06\n" +
 	"\rKnownResponse\x12@\n" +
-	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12<\n" +
+	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12\x1e\n" +
+	"\n" +
+	"registered\x18\x03 \x03(\tR\n" +
+	"registered\x12<\n" +
 	"\aanswers\x18\x01 \x03(\v2\".syncagent.v1.KnownResponse.AnswerR\aanswers\x1a\x85\x01\n" +
 	"\bIncoming\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +

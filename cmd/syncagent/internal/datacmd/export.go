@@ -18,6 +18,7 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
@@ -212,13 +213,17 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		bar = env.NewProgress("exporting", "paths")
 		bar.Set(0, total)
 	}
-	written, left, secret := 0, 0, false
+	written, left, registered, secret := 0, 0, 0, false
 	var faulty error // of the destination, not of the agent
 	err = list(ctx, prefix, true, func(e *apiv1.Entry, value io.Reader) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		bar.Step()
+		if e.GetRegistration() { // an import could not tell it from an ordinary value
+			registered++
+			return nil
+		}
 		name := record.Relative(prefix, e.GetPath())
 		in := &ioerr.Reader{From: value}
 		var err error
@@ -256,7 +261,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 	if faulty == nil && written == 0 && out.file != nil && out.file.Erases() {
 		if left > 0 {
 			err = api.Errorf("partly", "left out %s, and nothing else is there, so %s stays as it is", api.Counted(left, "path"), dest)
-		} else if !rest.deletes {
+		} else if !rest.deletes && registered == 0 {
 			err = checkEmptyExport(ctx, env, o, prefix, dest)
 		}
 		if err != nil {
@@ -272,6 +277,7 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		return api.Errorf("file", "write %s: %w", dest, ioerr.Reason(err))
 	}
 	incomplete := rest.report()
+	batch.NoteRegistrations(env, registered)
 	if dest != "-" {
 		env.Note("%d exported", written)
 	}

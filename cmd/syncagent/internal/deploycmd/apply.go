@@ -224,10 +224,15 @@ func (d *deploy) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.verify(ctx); err != nil || d.recorder == nil {
+	if err := d.verify(ctx); err != nil {
 		return err
 	}
-	return d.recorder.verify(ctx)
+	if d.recorder != nil {
+		if err := d.recorder.verify(ctx); err != nil {
+			return err
+		}
+	}
+	return d.policy.EndRegistrations(ctx, d.env)
 }
 
 // splitChanges returns the write before the services, and the changes that have to wait for them. A delete that makes room for a put,

@@ -140,5 +140,9 @@ func signForSuccessor(ctx context.Context, env *cli.Env, admin *signing.Admin, g
 	r := run{consent: consent{yes: loss.yes}, confirms: true}
 	r.once = true // the admin has not seen a policy that came between, and it may be a thief's
 	out, err := r.applyAs(ctx, env, admin, policy.Handover{Good: good, OnLoss: loss.onLoss()})
+	if err == nil && out.Unseen { // the handover has to go on, and cannot be repeated
+		env.Warn("a removed host may still be in lists: some of its values cannot be read here, and may be registrations")
+		env.Hint("to end them, run `syncagent acl show | syncagent acl apply -` on a host that may read everything")
+	}
 	return out.Closed, err
 }

@@ -34,6 +34,7 @@ type Plan struct {
 	compared *policy.Comparison
 	changes  *policy.Changes // nil unless it differs or has drifted
 	signed   []byte          // the last text that the plan has put in force
+	unseen   bool            // see policy.Report
 }
 
 // NewPlan compares a file with the policy in force. Next has the services that the same run publishes, or is nil. The policy may remove the
@@ -165,6 +166,7 @@ func (plan *Plan) apply(ctx context.Context, env *cli.Env, file policy.File, bas
 	out, err := plan.options.applyFile(ctx, env, file, run{confirms: true, step: true, checkBase: unchanged})
 	if out.signed != nil {
 		plan.signed = out.signed
+		plan.unseen = plan.unseen || out.Unseen
 	}
 	return err
 }

@@ -39,6 +39,7 @@ type revocation struct {
 	RevokeOptions
 	edit   policy.Revoke
 	target policy.Target // known once lockOut has succeeded
+	unseen bool          // likewise; see policy.Report
 }
 
 // Revoke locks a key out permanently.
@@ -71,11 +72,14 @@ func Revoke(ctx context.Context, env *cli.Env, args []string, o RevokeOptions) e
 	}
 	switch {
 	case r.KeepAll:
-		return r.adviseReview(ctx, env)
+		err = r.adviseReview(ctx, env)
 	case r.edit.Undecided(r.target):
-		return r.decide(ctx, env, admin)
+		err = r.decide(ctx, env, admin)
 	}
-	return nil
+	if err == nil && r.unseen {
+		return unseenError(ctx, env)
+	}
+	return err
 }
 
 // lockOut puts the revocation in force, and waits for another member to confirm it.
@@ -87,7 +91,7 @@ func (r *revocation) lockOut(ctx context.Context, env *cli.Env, admin *signing.A
 	if err != nil {
 		return err
 	}
-	r.target = out.Revoked
+	r.target, r.unseen = out.Revoked, out.Unseen
 	reportClosed(env, out.Closed, r.edit.Who, r.AdminKey, r.DryRun)
 	if r.DryRun {
 		if r.edit.Undecided(r.target) {

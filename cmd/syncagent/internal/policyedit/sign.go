@@ -27,7 +27,7 @@ const (
 type run struct {
 	consent
 	once      bool                    // the command cannot start again from a newer policy
-	confirms  bool                    // the command asks the members itself whether they have the text
+	confirms  bool                    // the command asks the members itself whether they have the text, and then reports Unseen
 	step      bool                    // the command has a result of its own, so that of this change is only a note
 	checkBase func(*acl.Signed) error // refuses the policy in force, which may be nil; optional
 }
@@ -70,11 +70,17 @@ func (r run) applyAs(ctx context.Context, env *cli.Env, admin *signing.Admin, ed
 		default:
 			out.signed, err = r.sign(ctx, env, admin, base, plan)
 		}
+		if err == nil && plan.Text == nil && !r.dryRun {
+			err = removeLeftovers(ctx, env, plan.Leftovers)
+		}
 		if err == nil && !r.confirms {
 			reportReach(ctx, env, out.signed)
 		}
 		if err == nil && out.signed != nil {
 			Show(env, plan.Afterwards...)
+		}
+		if err == nil && out.Unseen && !r.confirms && !r.dryRun {
+			return out, unseenError(ctx, env)
 		}
 		if api.CodeOf(err) != api.CodePrecondition || r.once || attempt == maxAttempts {
 			return out, err

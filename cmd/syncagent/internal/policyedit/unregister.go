@@ -27,6 +27,36 @@ func removeLeftovers(ctx context.Context, env *cli.Env, l policy.Leftovers) erro
 	}
 }
 
+// unseenError ends a command that has removed a host, and could not read all of its values.
+func unseenError(ctx context.Context, env *cli.Env) error {
+	where := "a host that may read everything"
+	if now, err := env.Policy(ctx, "/"); err == nil {
+		where = fullReader(now)
+	}
+	return api.Errorf("partly", "the policy is in force, but a removed host may still be in lists: some of its values cannot be read here, and may be registrations").
+		WithHint("to end them, repeat this command on %s", where)
+}
+
+// EndRegistrations is the last step of a deploy, whose plan may be nil. If the policy was in force already, it deletes the registrations
+// that an earlier run could not read.
+func (plan *Plan) EndRegistrations(ctx context.Context, env *cli.Env) error {
+	switch {
+	case plan == nil:
+		return nil
+	case plan.unseen:
+		return unseenError(ctx, env)
+	case plan.Signed():
+		return nil
+	}
+	base, err := loadWithoutKey(ctx, env)
+	if err != nil {
+		return err
+	}
+	found := base.Remaining(ctx)
+	Show(env, found.Findings...)
+	return removeLeftovers(ctx, env, found.Leftovers)
+}
+
 // removeOnce tries to delete each. A value that the successor of a host has written meanwhile stays.
 func removeOnce(ctx context.Context, env *cli.Env, l policy.Leftovers) error {
 	var staying []string

@@ -1,0 +1,10 @@
+package api
+
+import "syncagent/internal/text/shell"
+
+// RegistrationError refuses to restore a path that belongs to a registration. The value would be an ordinary one, which the removal of
+// its host does not end.
+func RegistrationError(path string) error {
+	return Errorf(CodePrecondition, "%s belongs to a registration, which only its host writes", path).
+		WithHint("to store an ordinary value there, which outlasts the host: syncagent put %s VALUE", shell.Quote(path))
+}
