@@ -35,7 +35,7 @@ type Registration struct {
 	// the value expires after this time, and is renewed after a third of it; default: it stays, and is written only when it changes
 	TTL Duration `yaml:"ttl" example:"1m"`
 	// health check that must pass before each renewal; {address} is filled in. A plain string is run by the shell
-	Probe []string `yaml:"probe" is:"command" needs:"ttl" why:"after which the value of a failing host would go" example:"[curl, -fsS, 'http://{address}/']"`
+	Probe []string `yaml:"probe" is:"command" needs:"ttl" why:"after which the value of a failing host would go" example:"[curl, -fsS, 'http://{address}:80/']"`
 	// time limit for the probe; default: a third of ttl, at most 30s
 	Timeout Duration `yaml:"timeout" needs:"probe" why:"to run" example:"5s"`
 }
