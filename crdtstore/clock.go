@@ -53,7 +53,7 @@ func (s *Store) ClockAhead() (ahead time.Duration, refusal string) {
 // wrong clock would date writes before, or far after, those of all others.
 func (s *Store) RefuseWrites(reason string) { s.loop.RefuseWrites(reason) }
 
-// AgentTime returns the time that writes are dated with.
+// AgentTime returns the time by which values expire. Writes are dated with it, or with its peak after the clock was set back.
 func (s *Store) AgentTime() time.Time { return s.clock.Time() }
 
 // AtWork returns how long the oldest unfinished step that may wait for the disk has taken so far, 0 if there is none.

@@ -107,7 +107,7 @@ func (s *Store) noteSync(ctx context.Context) error {
 func (s *Store) publishHeartbeat(ctx context.Context) error {
 	due := func() bool {
 		g, invited := s.Policy().Guest(s.self)
-		age := s.AgentTime().Sub(g.Seen) // below zero if the clock was set back: then a new heartbeat would not be the last one
+		age := time.UnixMilli(s.clock.Peak()).Sub(g.Seen) // below zero if the clock was set back: then a new heartbeat would not be the last one
 		return invited && !s.leaving.Load() && (g.Stopped && age >= 0 || age >= g.HeartbeatGap()-heartbeatEarly)
 	}
 	if !due() {

@@ -29,6 +29,7 @@ type Snapshot struct {
 	settled  bool // nothing was missing when it was taken
 	unsynced bool // the first sync had not ended
 	now      int64
+	peak     int64            // the highest agent time so far
 	near     *contents.Frames // of a list, whose entries lie near each other; nil: there is none
 }
 
@@ -39,7 +40,8 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	unsynced := s.Unsynced()
 	// The view comes before the policy, so that no row is judged by an older one than its own.
 	v := s.kv.View()
-	n := &Snapshot{s: s, view: v, now: s.clock.Milli(), settled: settled && s.settled(), unsynced: unsynced}
+	now, peak := s.clock.Read()
+	n := &Snapshot{s: s, view: v, now: now, peak: peak, settled: settled && s.settled(), unsynced: unsynced}
 	n.erasures = s.loop.Erasures() // after the view, so that it explains every slot that an erasure has made void
 	f := s.loop.InForce()
 	if f != nil {
@@ -197,7 +199,7 @@ func hideErased(erased *schema.ErasureLookup, s *view.Slot) error {
 // rules returns what the view depends on, without readiness.
 func (n *Snapshot) rules() *view.Rules {
 	return &view.Rules{
-		Now: n.now, History: n.s.options.History, Voided: n.counters.Voided, Judging: n.counters.Judging(),
+		Now: n.now, Peak: n.peak, History: n.s.options.History, Voided: n.counters.Voided, Judging: n.counters.Judging(),
 		Allowed: func(s *view.Slot) bool { return n.policy.Allowed(s.Author, s.Tags, s.Version) },
 		Reads:   func(s *view.Slot) bool { return n.policy.MayRead(n.s.self, s.Tags) },
 	}

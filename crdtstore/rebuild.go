@@ -107,7 +107,7 @@ func (s *Store) rebuild(dir string, cause error) error {
 func (s *Store) mend(db schema.DB, damage disk.Damage) (mend.Report, error) {
 	o := &s.options
 	return mend.Rows(mend.Config{
-		DB: db, Files: s.chunks, Damage: damage, Network: o.Network, Key: o.Key, Pins: o.pins(), Now: s.clock.Milli(), Rand: o.Rand,
+		DB: db, Files: s.chunks, Damage: damage, Network: o.Network, Key: o.Key, Pins: o.pins(), Now: s.clock.Peak(), Rand: o.Rand,
 	})
 }
 

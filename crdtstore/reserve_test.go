@@ -116,3 +116,15 @@ func TestValueWithoutRoomIsNamedAndDeleted(t *testing.T) {
 		t.Error("the writer still shows it")
 	}
 }
+
+func TestRegistrationIsWrittenAsLongAsSmallWritesOfOthers(t *testing.T) {
+	t.Parallel()
+	for percent, want := range map[uint64]error{125: nil, 400: ErrDiskFull} {
+		n, a, _, _ := three(t, 1)
+		a = n.withReserve(a, percent)
+		beat := Op{Path: "/backend", Value: []byte("up"), Expires: a.AgentTime().Add(time.Minute), Registration: true}
+		if _, err := a.Write(t.Context(), []Op{beat}); !errors.Is(err, want) {
+			t.Errorf("with a reserve of %d%% of the free space: got %v, want %v", percent, err, want)
+		}
+	}
+}

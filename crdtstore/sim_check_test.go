@@ -89,7 +89,7 @@ func (n *simNode) check() {
 		return // only its ledger judges it
 	}
 	s := n.store
-	now := s.clock.Milli()
+	now := s.clock.Peak()
 	if now < n.agent {
 		n.sim.failf("agent time of %s went back from %d to %d", n.name, n.agent, now)
 	}
@@ -249,10 +249,10 @@ func (n *simNode) checkRestart() {
 	if p := n.store.Policy(); r.simPolicy != nil && (p == nil || p.Serial() < r.serial) {
 		n.sim.failf("%s lost policy %d", n.name, r.serial)
 	}
-	if n.store.clock.Milli() < n.durable {
-		n.sim.failf("agent time of %s went back over a restart, from %d to %d", n.name, n.durable, n.store.clock.Milli())
+	if n.store.clock.Peak() < n.durable {
+		n.sim.failf("agent time of %s went back over a restart, from %d to %d", n.name, n.durable, n.store.clock.Peak())
 	}
-	n.agent = n.store.clock.Milli()
+	n.agent = n.store.clock.Peak()
 }
 
 func (n *simNode) heldSlots(id record.ID) int { return n.slotsIn(n.disk.View(), id) }

@@ -92,7 +92,7 @@ func (s *Store) HLCFor(paths []string) (record.HLC, error) {
 		return 0, err
 	}
 	defer n.Close()
-	hlc := record.HLCFromMilli(n.now)
+	hlc := record.HLCFromMilli(n.peak)
 	for _, path := range paths {
 		slots, err := n.slots(s.network.PathKey(path))
 		if err != nil {

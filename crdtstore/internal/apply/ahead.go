@@ -9,9 +9,11 @@ import (
 	"syncagent/crdtstore/internal/view"
 )
 
-// Agent time never goes back by itself. So it stays ahead after a clock that ran ahead, and other hosts would show new
-// writes of this one only when they are due. But agent time is also ahead of a clock that is behind, as on a host that
-// has no clock of its own before the network sets the time.
+// Agent time follows a clock that is set back by at most view.DueAhead, and keeps its peak: see clock.Agent. Other hosts show the writes
+// that are dated by that peak at once.
+//
+// After a larger step, they would show them only when they are due. But agent time is also far ahead of a clock that is behind, as on a
+// host that has no clock of its own before the network sets the time.
 //
 // The stored writes decide which it is. If writes of others are dated later than the clock, the clock is behind. If
 // only this host's are, the clock ran ahead. If there are none, agent time can be set back.
@@ -36,6 +38,27 @@ func (l *Loop) clockSkew() time.Duration {
 	now := l.Clock.Milli()
 	wall, _ := l.Clock.Now()
 	return time.Duration(now-wall.UnixMilli()) * time.Millisecond
+}
+
+// leastStep is the smallest step back of the clock that agent time follows.
+const leastStep = time.Second
+
+// clockCorrected reports whether agent time has to follow the clock back. Overdue timers come first: a value that has expired must be a
+// stub by then, or it would return.
+func (l *Loop) clockCorrected() bool {
+	now, peak := l.Clock.Read()
+	wall, _ := l.Clock.Now()
+	overdue := l.wake != 0 && l.wake <= now
+	return !overdue && now-wall.UnixMilli() >= leastStep.Milliseconds() && peak-wall.UnixMilli() <= view.DueAhead.Milliseconds()
+}
+
+// followClock sets agent time back to a corrected clock. It runs between two turns.
+func (l *Loop) followClock() {
+	by := l.clockSkew()
+	l.Clock.StepBack()
+	l.minute, l.invitedJudged = 0, 0
+	l.Wants.ForgetTimes(l.Clock.Milli())
+	l.Log.Info("the clock of this host was set back, and agent time follows it", "by", by)
 }
 
 // clockUnjudged reports whether judgeClock has something to do.
@@ -83,8 +106,9 @@ func (t *Turn) judgeClock() error {
 func (l *Loop) eachAhead(skew time.Duration, fn func(*view.Slot) (more bool, err error)) error {
 	v := l.DB.View()
 	defer v.Close()
-	r := view.Rules{Now: l.Clock.Milli()}
-	due := view.Rules{Now: r.Now - skew.Milliseconds()}
+	now, peak := l.Clock.Read()
+	r := view.Rules{Now: peak}
+	due := view.Rules{Now: now - skew.Milliseconds()}
 	policy := l.Policy()
 	return schema.ScanSlots(v, nil, nil, false, func(_ []byte, sl *view.Slot) (bool, error) {
 		if due.Due(sl.Version) || !r.Due(sl.Version) || !policy.Allowed(sl.Author, sl.Tags, sl.Version) {

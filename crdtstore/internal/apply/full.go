@@ -24,8 +24,8 @@ type fullness int
 
 const (
 	notFull      fullness = iota
-	inReserve             // less than MinFree is left: chunks of large values, and local writes other than a user's deletes
-	belowHalf             // less than half of it: the blocks and entries of others
+	inReserve             // less than MinFree is left: chunks of large values, and local writes other than a user's deletes and registrations
+	belowHalf             // less than half of it: the blocks and entries of others, and registrations
 	withoutSpace          // a user's deletes
 )
 
@@ -37,9 +37,11 @@ const (
 )
 
 // refuses reports whether a local write is refused. A mirror's deletes stop together with its puts: a file that is removed and built
-// again would otherwise be missing on all other hosts.
+// again would otherwise be missing on all other hosts. A registration is as small as the writes of others that are still taken, and
+// without it a healthy host would leave every list.
 func (f fullness) refuses(w *Write) bool {
-	if f == notFull {
+	registers := len(w.ops) == 1 && w.ops[0].Registration
+	if f == notFull || (f == inReserve && registers) {
 		return false
 	}
 	puts := slices.ContainsFunc(w.made, func(e madeEntry) bool { return e.Kind != record.KindDelete })

@@ -36,7 +36,7 @@ func (l *Loop) Judge(in *acl.Signed, texts []*acl.Signed) (*acl.Policy, error) {
 }
 
 func (l *Loop) compile(in *acl.Signed, texts []*acl.Signed, seen []record.Sighting) *acl.Policy {
-	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: l.Clock.Time(), Slept: l.Clock.Sleep().For})
+	return acl.Compile(l.Network, in, texts).WithHosts(l.Network, seen, acl.Observer{Self: l.Self, Now: time.UnixMilli(l.Clock.Peak()).UTC(), Slept: l.Clock.Sleep().For})
 }
 
 // judgeInvited puts a policy with the present hosts in force, if they changed.
@@ -97,8 +97,8 @@ func (l *Loop) EverSynced() bool { return l.firstSync.Load() != 0 }
 
 // NoteSync stores that there was a complete sync, so that a restart does not make the store Unsynced again.
 func (t *Turn) NoteSync() error {
-	t.loop.firstSync.Store(t.now)
-	t.rows.Set(schema.SyncedKey, schema.U64(uint64(t.now)))
+	t.loop.firstSync.Store(t.peak)
+	t.rows.Set(schema.SyncedKey, schema.U64(uint64(t.peak)))
 	return nil
 }
 
@@ -299,7 +299,7 @@ func (t *Turn) PublishHeartbeat(p record.Pulse) error {
 
 // heartbeat repeats the name that the host has: earlier releases go by the last one.
 func (t *Turn) heartbeat(p record.Pulse) *record.Write {
-	l, now := t.loop, t.now
+	l, now := t.loop, t.peak
 	g, _ := t.policy.Guest(l.Self)
 	if last := g.Seen.UnixMilli(); now <= last && last < now+time.Second.Milliseconds() {
 		now = last + 1 // the later of two must count

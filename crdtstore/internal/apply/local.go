@@ -43,7 +43,7 @@ func (t *Turn) put(req *Write) error {
 	if req.relay != nil {
 		return t.relay(req)
 	}
-	hlc := record.HLCFromMilli(t.now)
+	hlc := record.HLCFromMilli(t.peak)
 	rules := t.rules()
 	paths := make([]*pathState, len(req.ops))
 	for i := range req.ops {

@@ -63,7 +63,7 @@ func (t *Turn) noteLost(p *pathState) {
 	reported, known := lost.reported[p.key]
 	stillWanted := false
 	for _, s := range p.result.Wants {
-		if s.Holds() && !s.EndedTooSoon(t.now) {
+		if s.Holds() && !s.EndedTooSoon(t.peak) {
 			continue // it has lost a chunk or its entry: that is the alarm value-lost
 		}
 		if shown := p.result.Shown; shown != nil && s.Version.Compare(shown.Version) < 0 {

@@ -23,7 +23,7 @@ func (l *Loop) newChain() error {
 	if _, err := l.Rand.Read(b[:]); err != nil {
 		return fmt.Errorf("begin chain: %w", err)
 	}
-	l.chain = chain.ID{Origin: l.Self, Incarnation: uint64(record.HLCFromMilli(l.Clock.Milli())) | uint64(binary.BigEndian.Uint16(b[:]))}
+	l.chain = chain.ID{Origin: l.Self, Incarnation: uint64(record.HLCFromMilli(l.Clock.Peak())) | uint64(binary.BigEndian.Uint16(b[:]))}
 	genesis, err := l.genesis()
 	if err != nil {
 		return err

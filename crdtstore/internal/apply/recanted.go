@@ -70,7 +70,7 @@ type Ahead struct {
 func (l *Loop) FindAhead() (Ahead, error) {
 	v := l.DB.View()
 	defer v.Close()
-	now, policy := l.Clock.Milli(), l.Policy()
+	now, policy := l.Clock.Peak(), l.Policy()
 	found := Ahead{Behind: isAfter(record.HLCFromMilli(l.born), now)}
 	err := schema.ScanSlots(v, nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
 		switch {

@@ -23,7 +23,7 @@ func (t *Turn) ResetClock() (reset ClockReset, err error) {
 	if err := t.EndChain(); err != nil { // no write may be older than its chain
 		return ClockReset{}, err
 	}
-	t.now = wall.UnixMilli() // finish stores it as agent time
+	t.now, t.peak = wall.UnixMilli(), wall.UnixMilli() // finish stores it as agent time
 	l.counters.JudgeAnew()
 	l.minute, l.invitedJudged, l.segments.passed, l.rowsBy = 0, 0, 0, nil
 	t.feed = append(t.feed, schema.FeedItem{Kind: schema.FeedPolicy})

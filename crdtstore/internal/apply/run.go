@@ -63,7 +63,8 @@ func (l *Loop) Due() bool { return l.busy() || l.idle() == 0 }
 
 // busy reports whether there is work left from the last turn, or the clock was set.
 func (l *Loop) busy() bool {
-	return l.clockUnjudged() || l.queue.pending() || l.counters.Judging() || l.Wants.AnyAgain() || l.invitedJudged == 0 || l.hasGarbage()
+	clockSet := l.clockCorrected() || l.clockUnjudged()
+	return clockSet || l.queue.pending() || l.counters.Judging() || l.Wants.AnyAgain() || l.invitedJudged == 0 || l.hasGarbage()
 }
 
 // idle returns how long the apply loop may sleep if no request comes.

@@ -193,7 +193,7 @@ func (t *Turn) finish() error {
 		return err
 	}
 	if !t.isIdle() {
-		t.loop.counters.AgentTime = t.now
+		t.loop.counters.AgentTime = t.peak
 		t.rows.Set(schema.CountersKey, t.loop.counters.Encode())
 	}
 	return nil
@@ -204,7 +204,7 @@ const storeTimeEvery = clock.SleepFrom / 4
 
 // isIdle reports whether the turn has nothing to store.
 func (t *Turn) isIdle() bool {
-	age := t.now - t.before.AgentTime
+	age := t.peak - t.before.AgentTime
 	timeIsFresh := age >= 0 && age < storeTimeEvery.Milliseconds()
 	return timeIsFresh && t.rows.Len() == 0 && t.loop.counters == t.before
 }

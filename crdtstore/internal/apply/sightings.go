@@ -80,7 +80,7 @@ func (l *Loop) storedSightings(v disk.View) ([]record.Sighting, error) {
 	if l.foreseen != nil {
 		return l.foreseen, nil
 	}
-	all, err := readSightings(v, l.Network, l.Clock.Milli())
+	all, err := readSightings(v, l.Network, l.Clock.Peak())
 	return all.list(), err
 }
 
@@ -90,9 +90,9 @@ func (t *Turn) knownSightings() (_ []record.Sighting, err error) {
 	if l.foreseen != nil {
 		return l.foreseen, nil
 	}
-	if l.sightings == nil || t.now < l.sightings.now {
-		l.sightings, err = readSightings(t.view, l.Network, t.now)
+	if l.sightings == nil || t.peak < l.sightings.now {
+		l.sightings, err = readSightings(t.view, l.Network, t.peak)
 	}
-	l.sightings.advance(t.now)
+	l.sightings.advance(t.peak)
 	return l.sightings.list(), err
 }

@@ -14,6 +14,9 @@ func (l *Loop) Step() error {
 	if err := l.runBetween(); err != nil {
 		return err
 	}
+	if l.clockCorrected() {
+		l.followClock()
+	}
 	defer l.Clock.Begin()()
 	t := l.newTurn()
 	defer t.view.Close()

@@ -38,6 +38,7 @@ type Turn struct {
 	loop    *Loop
 	view    disk.View
 	now     int64 // agent time, Unix milliseconds
+	peak    int64 // the highest agent time so far, see clock.Agent
 	policy  *acl.Policy
 	paths   map[record.Tag]*pathState
 	blind   map[record.Tag][]*view.Slot // new slots of paths that this agent may not read
@@ -75,8 +76,9 @@ type Turn struct {
 }
 
 func (l *Loop) newTurn() *Turn {
+	now, peak := l.Clock.Read()
 	t := &Turn{
-		loop: l, view: l.DB.View(), now: l.Clock.Milli(), policy: l.Policy(), before: l.counters,
+		loop: l, view: l.DB.View(), now: now, peak: peak, policy: l.Policy(), before: l.counters,
 		paths: make(map[record.Tag]*pathState, l.lastPaths), blind: make(map[record.Tag][]*view.Slot), chains: l.last,
 		fresh: make(map[record.Digest]*record.Block), rows: disk.NewRowsFor(l.lastRows), segments: make(map[uint64]bool),
 	}
@@ -86,7 +88,7 @@ func (l *Loop) newTurn() *Turn {
 
 func (t *Turn) rules() *view.Rules {
 	return &view.Rules{
-		Now: t.now, History: t.loop.History, Voided: t.loop.counters.Voided, Recalled: t.loop.recalled, NoPolicy: t.policy == nil,
+		Now: t.now, Peak: t.peak, History: t.loop.History, Voided: t.loop.counters.Voided, Recalled: t.loop.recalled, NoPolicy: t.policy == nil,
 		Judging: t.loop.counters.Judging(),
 		Allowed: func(s *view.Slot) bool { return t.policy.Allowed(s.Author, s.Tags, s.Version) },
 		Reads:   func(s *view.Slot) bool { return t.policy.MayRead(t.loop.Self, s.Tags) },
@@ -411,7 +413,7 @@ func (t *Turn) deliver(p *pathState, s *view.Slot, r *record.Received) error {
 	if !isStub && e.Expires != 0 && !s.Covered() && t.erased.Items.Ends(p.key, s.Version) { // an expired floor
 		return t.deliver(p, s, &record.Received{Raw: e.Stub()})
 	}
-	tooSoon := s.EndedTooSoon(t.now)
+	tooSoon := s.EndedTooSoon(t.peak)
 	if tooSoon && isStub {
 		return nil
 	}
@@ -475,7 +477,7 @@ func (t *Turn) entry(from record.PublicKey, r *record.Received) (lacked bool, er
 		if !slices.Contains(ids, s.Entry) {
 			continue
 		}
-		if !s.LacksEntry(t.now) || !t.policy.Allowed(s.Author, s.Tags, s.Version) {
+		if !s.LacksEntry(t.peak) || !t.policy.Allowed(s.Author, s.Tags, s.Version) {
 			return false, nil // held already, or not allowed
 		}
 		if u := t.loop.unready.Get(s.Version.Write); u != nil {
@@ -504,18 +506,18 @@ func (t *Turn) answer(from record.PublicKey, w record.Want, a record.Answer) err
 	if err != nil {
 		return err
 	}
-	if s == nil || !s.LacksEntry(t.now) || s.Entry != w.Entry || !t.policy.MayRead(t.loop.Self, s.Tags) ||
+	if s == nil || !s.LacksEntry(t.peak) || s.Entry != w.Entry || !t.policy.MayRead(t.loop.Self, s.Tags) ||
 		!t.policy.Allowed(s.Author, s.Tags, s.Version) {
 		return nil // no longer wanted
 	}
-	if a.Status == record.HereStub && s.EndedTooSoon(t.now) {
+	if a.Status == record.HereStub && s.EndedTooSoon(t.peak) {
 		t.loop.Wants.Refused(from, w.PathKey, w.Version, a.Status, t.now) // the peer's clock is or was ahead
 	}
 	if err := t.deliver(p, s, &record.Received{Raw: a.Entry}); err != nil {
 		t.loop.Wants.Refused(from, w.PathKey, w.Version, a.Status, t.now)
 		return err
 	}
-	if !s.LacksEntry(t.now) {
+	if !s.LacksEntry(t.peak) {
 		t.loop.Wants.Answered(w.Version, t.now)
 	}
 	return nil

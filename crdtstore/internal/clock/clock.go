@@ -1,4 +1,4 @@
-// Package clock keeps agent time, by which writes are dated, and measures how long work that waits for the disk has taken.
+// Package clock keeps agent time, by which writes are dated and values expire, and measures how long work that waits for the disk has taken.
 // Nothing here blocks, and all of it is safe for concurrent use.
 package clock
 
@@ -36,13 +36,16 @@ func (s Sleep) counts(now int64) bool {
 	return s.For > 0 && now >= s.Woke && now-s.Woke <= SleepFrom.Milliseconds()
 }
 
-// Agent reads agent time, by which writes are dated: the wall clock, but it never goes back, neither when the clock is set nor
-// over a restart.
+// Agent reads agent time. It follows the wall clock forward, but goes back only by Set or StepBack, also over a restart.
+//
+// After StepBack, the peak is the highest agent time so far. Values expire by agent time, and versions are dated and fall due by the
+// peak. So a corrected clock judges new values, while nothing that has happened is undone.
 type Agent struct {
 	Source
 	mu    sync.Mutex
 	time  int64         // agent time at its last reading, Unix milliseconds
 	mono  time.Duration // monotonic clock at that reading
+	peak  int64         // the highest agent time before a StepBack; 0: there was none since Set
 	sleep Sleep         // the last one
 	jumps uint64        // how often agent time was set, or jumped ahead
 	steps steps
@@ -61,12 +64,35 @@ func New(c Source) *Agent {
 func (c *Agent) Set(ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.time = ms
+	c.time, c.peak = ms, 0
+	c.jumps++
+}
+
+// StepBack sets agent time to the wall clock, and keeps its peak.
+func (c *Agent) StepBack() {
+	_, peak := c.Read()
+	wall, mono := c.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.peak = max(peak, c.time)
+	c.time, c.mono = wall.UnixMilli(), mono
 	c.jumps++
 }
 
 // Milli returns agent time in Unix milliseconds.
 func (c *Agent) Milli() int64 {
+	now, _ := c.Read()
+	return now
+}
+
+// Peak returns the highest agent time so far, in Unix milliseconds.
+func (c *Agent) Peak() int64 {
+	_, peak := c.Read()
+	return peak
+}
+
+// Read returns Milli and Peak of one moment.
+func (c *Agent) Read() (now, peak int64) {
 	wall, mono := c.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,7 +102,7 @@ func (c *Agent) Milli() int64 {
 	before := c.time
 	c.time = max(wall.UnixMilli(), before+elapsed)
 	if jump := c.time - before - elapsed; before != 0 && jump > SleepFrom.Milliseconds() {
-		if !c.sleep.counts(before) {
+		if !c.sleep.counts(max(before, c.peak)) {
 			c.sleep = Sleep{Woke: c.time - jump}
 		}
 		// Two sleeps with a short run between them count as one. That run is taken off the hour, so the hour ends.
@@ -84,12 +110,12 @@ func (c *Agent) Milli() int64 {
 		c.sleep.Woke += jump
 		c.jumps++
 	}
-	return c.time
+	return c.time, max(c.time, c.peak)
 }
 
 // Sleep returns the last sleep if it still counts, or else the zero value.
 func (c *Agent) Sleep() Sleep {
-	now := c.Milli()
+	now := c.Peak()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.sleep.counts(now) {

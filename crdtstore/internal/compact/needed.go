@@ -14,7 +14,8 @@ import (
 // rules returns the present time and policy. One pass judges all its windows by the same rules.
 func (c *Compactor) rules() *view.Rules {
 	policy := c.loop.Policy()
-	return &view.Rules{Now: c.loop.Clock.Milli(), Allowed: func(sl *view.Slot) bool { return policy.Allowed(sl.Author, sl.Tags, sl.Version) }}
+	now, peak := c.loop.Clock.Read()
+	return &view.Rules{Now: now, Peak: peak, Allowed: func(sl *view.Slot) bool { return policy.Allowed(sl.Author, sl.Tags, sl.Version) }}
 }
 
 // eachOwn calls fn for each block of the given chains, with its needed writes and its other writes. It skips marks. An interrupted

@@ -49,7 +49,7 @@ func (c *Compactor) Recant(ctx context.Context) error {
 func (c *Compactor) repeatDue(do Run, own []span) (replaced []span, err error) {
 	v := c.loop.DB.View()
 	defer v.Close()
-	now := c.loop.Clock.Milli()
+	now := c.loop.Clock.Peak()
 	isMark := func(w *record.Write) bool { return w.Marks(c.loop.Network) != nil } // MarkChains repeats those
 	recants := func(w *record.Write) bool { return !isMark(w) && apply.Recants(w.HLC, w.Slots[0].Tags, now) }
 	for _, one := range own {

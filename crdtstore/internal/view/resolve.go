@@ -28,6 +28,7 @@ const (
 // Rules is what the view depends on in addition to the slots: policy, time, readiness.
 type Rules struct {
 	Now     int64         // agent time, Unix milliseconds
+	Peak    int64         // the highest agent time so far, if that is later than Now
 	History time.Duration // at least horizon
 	Allowed func(*Slot) bool
 	Reads   func(*Slot) bool // this agent may read it
@@ -46,7 +47,7 @@ type Rules struct {
 
 // Due reports whether a version is dated so that it may be shown now.
 func (r *Rules) Due(v record.Version) bool {
-	return v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()
+	return v.HLC.Milli() <= max(r.Now, r.Peak)+DueAhead.Milliseconds()
 }
 
 // Holds reports whether nothing of a slot's entry is waited for. The chunks of an expired one are not.
@@ -147,7 +148,7 @@ func Resolve(slots []*Slot, r *Rules) Verdict {
 		case out.Shown == nil && r.Holds(s) && r.Ready(s.Version.Write):
 			out.Shown = s
 			out.Expires(s, r.Now)
-			if (s.Partial && !s.Over(r.Now) && !s.Lingers) || s.LacksEntry(r.Now) {
+			if (s.Partial && !s.Over(r.Now) && !s.Lingers) || s.LacksEntry(max(r.Now, r.Peak)) {
 				out.Wants = append(out.Wants, s)
 			}
 		case out.Shown == nil && r.Holds(s):
