@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/index"
+	"syncagent/agent/registration"
 	"syncagent/agent/server"
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
@@ -31,6 +33,14 @@ type ownNetwork struct{ *p2p.Node }
 func (n ownNetwork) Peers() []*apiv1.Peer { return peerMessages(n.Node.Peers()) }
 
 func (n ownNetwork) connected() []*apiv1.Peer { return peerMessages(n.ConnectedPeers()) }
+
+// clocks returns how far the clocks of the connected peers are from ours.
+func (n ownNetwork) clocks() (peers []registration.Peer) {
+	for _, p := range n.ConnectedPeers() {
+		peers = append(peers, registration.Peer{Key: p.Peer, Name: cmp.Or(p.Alias, p.Peer.String()), Skew: p.Skew})
+	}
+	return peers
+}
 
 // forReplication returns the peers for alarm.Replication. That needs the absent ones only to say why this host is isolated.
 func (n ownNetwork) forReplication() []p2p.PeerStatus {

@@ -38,6 +38,7 @@ func TestUnits(t *testing.T) {
 			}
 		})
 	}
+	t.Run("syncagent-shutdown.service", func(t *testing.T) { checkUnit(t, "syncagent-shutdown.service") })
 	t.Run("syncagent.service", func(t *testing.T) {
 		checkUnit(t, "syncagent.service")
 		checkExposure(t, "syncagent.service", "20")
@@ -225,7 +226,7 @@ func TestUnitsAreValid(t *testing.T) {
 	if err != nil {
 		t.Skip("systemd-analyze is not installed: the units were not checked")
 	}
-	for _, unit := range []string{"syncagent.service", "syncagent-mirror@.service", "syncagent-render@.service", "syncagent-services.service"} {
+	for _, unit := range []string{"syncagent.service", "syncagent-mirror@.service", "syncagent-render@.service", "syncagent-services.service", "syncagent-shutdown.service"} {
 		file := filepath.Join(t.TempDir(), unit)
 		if err := os.WriteFile(file, []byte(strings.ReplaceAll(read(t, unit), "/usr/bin/syncagent", "/bin/true")), 0o600); err != nil {
 			t.Fatal(err)

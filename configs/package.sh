@@ -38,6 +38,7 @@ stage() {
 		put 644 "configs/$unit.service" "usr/lib/systemd/system/$unit.service"
 		put 644 configs/stop.conf "usr/lib/systemd/system/$unit.service.d/~stop.conf"
 	done
+	put 644 configs/syncagent-shutdown.service usr/lib/systemd/system/syncagent-shutdown.service
 	put 644 configs/syncagent.preset usr/lib/systemd/system-preset/90-syncagent.preset
 	put 644 configs/syncagent.sysusers usr/lib/sysusers.d/syncagent.conf
 	put 755 configs/acme-hook usr/share/syncagent/acme-hook
@@ -84,6 +85,8 @@ if [ -d /run/systemd/system ]; then
 		done </etc/syncagent/enabled
 		rm -f /etc/syncagent/enabled /etc/syncagent/stopped
 	fi
+	# The restart after an upgrade pulls in no units.
+	if [ "$(systemctl is-active syncagent.service)" = active ]; then systemctl start --no-block syncagent-shutdown.service || true; fi
 fi'
 # Without the job mode, the restart of a service would start an agent that the operator has stopped.
 restart='if [ -d /run/systemd/system ]; then systemctl try-restart --job-mode=ignore-requirements syncagent.service "syncagent-mirror@*.service" "syncagent-render@*.service" syncagent-services.service || true; fi'
@@ -103,6 +106,7 @@ before_remove='if [ -d /run/systemd/system ]; then
 		if [ -L "$link" ]; then systemctl disable "${link##*/}" || true; fi
 	done
 	systemctl disable --now syncagent.service || true
+	systemctl stop syncagent-shutdown.service || true
 fi'
 after_remove='if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi'
 name_secrets='if [ -e /etc/syncagent/identity.key ] || [ -e /var/lib/syncagent ]; then

@@ -61,6 +61,7 @@ func TestPackages(t *testing.T) {
 				`/usr/lib/systemd/system/syncagent-render@.service\n`, `/usr/lib/systemd/system-preset/90-syncagent.preset\n`,
 				`/syncagent.service.d/~stop.conf\n`, `/syncagent-mirror@.service.d/~stop.conf\n`,
 				`/syncagent-render@.service.d/~stop.conf\n`, `/syncagent-services.service.d/~stop.conf\n`,
+				`/usr/lib/systemd/system/syncagent-shutdown.service\n`,
 				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`,
 				`/usr/share/bash-completion/completions/syncagent\n`, `/usr/share/doc/syncagent/syncagent.yaml\n`,
 				`/usr/share/fish/vendor_completions.d/syncagent.fish\n`, `/usr/share/doc/syncagent/completion.ps1\n`,

@@ -159,7 +159,7 @@ type TLSConfig struct {
 // StoreConfig sizes the store.
 type StoreConfig struct {
 	// With less free space than this on the disk of data_dir, the agent refuses puts, and fetches no large values. Below half of it,
-	// it takes no data from other hosts. Reads, local deletes and mirrors continue.
+	// it takes no data from other hosts, and writes no registrations. Reads, local deletes and mirrors continue.
 	MinFree Size `yaml:"min_free" default:"256MiB"`
 	// Retention of replaced and deleted values, at least 7d. If a value changes more often than every 30 seconds, the last version of
 	// each 30 seconds is kept. Each version takes disk space like a current value, on every host that may read it.

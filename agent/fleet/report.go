@@ -77,6 +77,12 @@ func (o Responder) report() *apiv1.HostReport {
 	}
 	r.RestartLocks = true
 	r.Revision = revision
+	if o.EverRegistered != nil {
+		r.EverRegistered = map[uint64]bool{}
+		for name, written := range o.EverRegistered() {
+			r.EverRegistered[api.RegistrationID(name)] = written
+		}
+	}
 	for _, m := range mirrors {
 		if m.GetLockWait() != "" && len(r.LockWaits) < maxHostAlarms {
 			r.LockWaits = append(r.LockWaits, &apiv1.LockWait{Prefix: m.GetPrefix(), Why: m.GetLockWait(), Reason: m.GetLockReason()})
@@ -209,6 +215,9 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	out.MirrorPrefixes = narrowedPrefixes(r.GetMirrorPrefixes(), mayRead)
 	out.RestartLocks = r.GetRestartLocks()
 	out.Revision = r.GetRevision()
+	if len(r.GetEverRegistered()) <= maxHostServices {
+		out.EverRegistered = r.GetEverRegistered()
+	}
 	for _, w := range r.GetLockWaits()[:min(len(r.GetLockWaits()), maxHostAlarms)] {
 		seen := &apiv1.LockWait{}
 		if prefix, err := record.CleanPrefix(w.GetPrefix()); w.GetPrefix() != "" && err == nil && mayRead(prefix) {

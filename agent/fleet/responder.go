@@ -41,6 +41,8 @@ type Responder struct {
 	SayLeft func(ctx context.Context)
 	// Unregister deletes the registrations of this host, or with false brings them back. It may be nil.
 	Unregister func(ctx context.Context, leaves bool) error
+	// EverRegistered returns whether this host has ever written each registration from the services file, by name. It may be nil.
+	EverRegistered func() map[string]bool
 	// Unmet reports whether this host has yet to learn who else is in its network. It may be nil.
 	Unmet func() bool
 	// Joining says to people what a host waits for while it is Unmet. It may be nil.

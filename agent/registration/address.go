@@ -1,9 +1,9 @@
 package registration
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,195 +14,155 @@ import (
 	"syncagent/sync/spec"
 )
 
-// withAddress returns texts with the address of this host in place of {address}. Network is that of the entry.
-func withAddress(network string, texts ...string) ([]string, error) {
+// addressFor returns the address of this host if one of the texts needs it, and otherwise the zero value. Network is that of the entry.
+func addressFor(network string, texts ...string) (netip.Addr, error) {
 	if !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, spec.Address) }) {
-		return texts, nil
+		return netip.Addr{}, nil
 	}
 	address, err := hostAddress(network)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", spec.Address, err)
+		return netip.Addr{}, fmt.Errorf("%s: %w", spec.Address, err)
 	}
-	filled := make([]string, len(texts))
-	for i, text := range texts {
-		filled[i] = fillAddress(text, address)
-	}
-	return filled, nil
+	return address, nil
 }
 
-// fillAddress puts an IPv6 address in brackets where a port follows.
+// fillAddress puts an IPv6 address in brackets where a port follows, or where it is the host of a URL.
 func fillAddress(text string, address netip.Addr) string {
 	if address.Is6() {
 		text = strings.ReplaceAll(text, spec.Address+":", "["+spec.Address+"]:")
+		text = strings.ReplaceAll(text, "://"+spec.Address, "://["+spec.Address+"]")
 	}
 	return strings.ReplaceAll(text, spec.Address, address.String())
 }
 
 func hostAddress(network string) (netip.Addr, error) {
-	addresses, err := readAddresses()
+	own, err := ownAddresses()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("read the addresses of this host: %w", err)
 	}
-	if network != "" {
-		within, err := netip.ParsePrefix(network)
-		if err != nil {
-			return netip.Addr{}, err
-		}
-		return addressIn(within, addresses)
+	if network == "" {
+		return defaultSource(own)
 	}
-	routes, err := readDefaultRoutes(unix.AF_INET)
-	if err == nil && len(routes) == 0 {
-		routes, err = readDefaultRoutes(unix.AF_INET6)
-	}
+	within, err := netip.ParsePrefix(network)
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("read the routes of this host: %w", err)
+		return netip.Addr{}, err
 	}
-	return addressOf(routes, addresses)
+	return sourceIn(within, own)
 }
 
-// deviceAddress is a lasting address of a network interface.
-type deviceAddress struct {
-	netip.Prefix
-	device    uint32
-	secondary bool // the kernel sends from another address of the same subnet
-}
-
-// route is one way out of a default route.
-type route struct {
-	ipv6            bool
-	metric, device  uint32
-	gateway, source netip.Addr // either may be missing
-}
-
-// addressIn returns the only address in a network.
-func addressIn(network netip.Prefix, addresses []deviceAddress) (netip.Addr, error) {
-	var found []netip.Addr
-	for _, a := range addresses {
-		if network.Contains(a.Addr()) {
-			found = append(found, a.Addr())
+// ownAddresses returns the addresses of this host, each with the length of its subnet.
+func ownAddresses() (own []netip.Prefix, err error) {
+	all, err := net.InterfaceAddrs()
+	for _, a := range all {
+		if p, invalid := netip.ParsePrefix(a.String()); invalid == nil {
+			own = append(own, p)
 		}
 	}
-	return onlyAddress(found, "in "+network.String())
+	return own, err
 }
 
-// addressOf returns the only address from which the routes with the lowest metric send.
-func addressOf(routes []route, addresses []deviceAddress) (netip.Addr, error) {
-	if len(routes) == 0 {
-		return netip.Addr{}, errors.New("this host has no default route: set `network` in the entry")
-	}
-	var found []netip.Addr
-	for _, r := range routes {
-		if !slices.ContainsFunc(routes, func(other route) bool { return other.metric < r.metric }) {
-			found = append(found, r.sources(addresses)...)
-		}
-	}
-	return onlyAddress(found, "for its default route")
+// faraway has addresses that are reserved for documentation, so they take the default route. IPv4 comes first. There are several, because
+// test networks use such ranges, too.
+var faraway = []netip.Addr{
+	netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("192.0.2.1"),
+	netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("3fff::1"),
 }
 
-// sources returns the addresses from which a route may send. Those in the subnet of its gateway come first.
-func (r route) sources(addresses []deviceAddress) []netip.Addr {
-	if r.source.IsValid() {
-		return []netip.Addr{r.source}
-	}
-	var all, nearGateway []netip.Addr
-	for _, a := range addresses {
-		if a.device != r.device || a.secondary || a.Addr().Is6() != r.ipv6 || !a.Addr().IsGlobalUnicast() {
+// defaultSource returns the address from which the kernel sends by the default route.
+func defaultSource(own []netip.Prefix) (netip.Addr, error) {
+	for _, target := range faraway {
+		if slices.ContainsFunc(own, func(subnet netip.Prefix) bool { return subnet.Contains(target) }) {
 			continue
 		}
-		all = append(all, a.Addr())
-		if a.Contains(r.gateway) {
-			nearGateway = append(nearGateway, a.Addr())
+		source := sourceTowards(target)
+		if source.IsGlobalUnicast() {
+			return source, nil
+		}
+		if source.IsValid() {
+			return netip.Addr{}, errNoAddress("for its default route")
 		}
 	}
-	if len(nearGateway) > 0 {
-		return nearGateway
-	}
-	return all
+	return netip.Addr{}, errors.New("this host has no default route: set `network` in the entry")
 }
 
-func onlyAddress(found []netip.Addr, where string) (netip.Addr, error) {
-	slices.SortFunc(found, netip.Addr.Compare)
-	found = slices.Compact(found)
-	switch len(found) {
+// sourceIn returns the address from which the kernel sends towards a network. The route there may be missing or lead elsewhere, as for a
+// network that is wider than the host's subnet, or only one address. Then the subnets of the host in that network decide.
+func sourceIn(network netip.Prefix, own []netip.Prefix) (netip.Addr, error) {
+	if source := sourceTowards(neighbour(network, own)); network.Contains(source) {
+		return source, nil
+	}
+	var sources, others []netip.Addr
+	for _, subnet := range own {
+		if !network.Contains(subnet.Addr()) {
+			continue
+		}
+		if source := sourceTowards(neighbour(subnet, own)); network.Contains(source) {
+			sources = append(sources, source)
+		} else if isUsable(subnet.Addr()) {
+			others = append(others, subnet.Addr())
+		}
+	}
+	if len(sources) == 0 {
+		sources = others
+	}
+	slices.SortFunc(sources, netip.Addr.Compare)
+	sources = slices.Compact(sources)
+	switch len(sources) {
 	case 0:
-		return netip.Addr{}, fmt.Errorf("this host has no address %s: set `network` in the entry to one of its networks", where)
+		return netip.Addr{}, errNoAddress("in " + network.String())
 	case 1:
-		return found[0], nil
+		return sources[0], nil
 	}
-	return netip.Addr{}, fmt.Errorf("this host has several addresses %s, %v: set `network` in the entry so that only one is in it", where, found)
+	return netip.Addr{}, fmt.Errorf("this host has several addresses in %s, %v, and no route there that chooses one: set `network` in the entry to one subnet",
+		network, sources)
 }
 
-// readAddresses leaves out the IPv6 addresses that are temporary, on their way out, or not usable yet.
-func readAddresses() (all []deviceAddress, err error) {
-	const passing = unix.IFA_F_TEMPORARY | unix.IFA_F_DEPRECATED | unix.IFA_F_TENTATIVE
-	err = dump(unix.RTM_GETADDR, unix.AF_UNSPEC, unix.RTM_NEWADDR, func(head []byte, attributes map[uint16][]byte) {
-		var m unix.IfAddrmsg
-		_, _ = binary.Decode(head, binary.NativeEndian, &m)
-		address, valid := netip.AddrFromSlice(attributes[unix.IFA_LOCAL])
-		if !valid { // only a point-to-point link has both, and then this one is the peer's
-			address, valid = netip.AddrFromSlice(attributes[unix.IFA_ADDRESS])
-		}
-		if valid && (address.Is4() || m.Flags&passing == 0) {
-			all = append(all, deviceAddress{netip.PrefixFrom(address, int(m.Prefixlen)), m.Index, m.Flags&unix.IFA_F_SECONDARY != 0})
-		}
-	})
-	return all, err
+func errNoAddress(where string) error {
+	return fmt.Errorf("this host has no address %s: set `network` in the entry to one of its networks", where)
 }
 
-// readDefaultRoutes returns those of the main table.
-func readDefaultRoutes(family int) (all []route, err error) {
-	err = dump(unix.RTM_GETROUTE, family, unix.RTM_NEWROUTE, func(head []byte, attributes map[uint16][]byte) {
-		var m unix.RtMsg
-		_, _ = binary.Decode(head, binary.NativeEndian, &m)
-		if int(m.Family) != family || m.Dst_len != 0 || m.Table != unix.RT_TABLE_MAIN || m.Type != unix.RTN_UNICAST {
-			return
+// neighbour returns the first address of a network that is not this host's, or the zero value. Towards an address of its own, such as a
+// floating one, the kernel sends from that address.
+func neighbour(network netip.Prefix, own []netip.Prefix) netip.Addr {
+	for a := network.Masked().Addr().Next(); network.Contains(a); a = a.Next() {
+		if !slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == a }) {
+			return a
 		}
-		r := route{ipv6: family == unix.AF_INET6}
-		_, _ = binary.Decode(attributes[unix.RTA_PRIORITY], binary.NativeEndian, &r.metric) // a missing one is 0
-		_, _ = binary.Decode(attributes[unix.RTA_OIF], binary.NativeEndian, &r.device)
-		r.gateway, _ = netip.AddrFromSlice(attributes[unix.RTA_GATEWAY])
-		r.source, _ = netip.AddrFromSlice(attributes[unix.RTA_PREFSRC])
-		hops := attributes[unix.RTA_MULTIPATH]
-		if len(hops) == 0 {
-			all = append(all, r)
-		}
-		for len(hops) > 0 {
-			var hop unix.RtNexthop
-			size, err := binary.Decode(hops, binary.NativeEndian, &hop)
-			if err != nil || int(hop.Len) < size || int(hop.Len) > len(hops) {
-				return
-			}
-			r.device, hops = uint32(hop.Ifindex), hops[hop.Len:]
-			all = append(all, r)
-		}
-	})
-	return all, err
+	}
+	return netip.Addr{}
 }
 
-// dump asks the kernel for a table, and calls fn for each of its rows, which are messages of the given kind.
-func dump(request, family int, kind uint16, fn func(head []byte, attributes map[uint16][]byte)) error {
-	table, err := syscall.NetlinkRIB(request, family)
+// preferPublic is IPV6_PREFER_SRC_PUBLIC of RFC 5014: a lasting address comes before a temporary one.
+const preferPublic = 2
+
+// sourceTowards returns the address from which the kernel would send to a target, or the zero value if it has no route. Connecting a UDP
+// socket sends no packet.
+func sourceTowards(target netip.Addr) netip.Addr {
+	if !target.IsValid() {
+		return netip.Addr{}
+	}
+	var dialer net.Dialer
+	if target.Is6() {
+		dialer.Control = func(_, _ string, socket syscall.RawConn) error {
+			return socket.Control(func(fd uintptr) {
+				_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_ADDR_PREFERENCES, preferPublic) // sandboxes without it have no temporary addresses
+			})
+		}
+	}
+	const discardPort = 9
+	conn, err := dialer.Dial("udp", netip.AddrPortFrom(target, discardPort).String())
 	if err != nil {
-		return err
+		return netip.Addr{}
 	}
-	messages, err := syscall.ParseNetlinkMessage(table)
-	if err != nil {
-		return err
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+}
+
+// isUsable is false for an IPv6 address that is still being checked, or that another host has.
+func isUsable(address netip.Addr) bool {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(address, 0)))
+	if err == nil {
+		_ = conn.Close() // nothing was sent
 	}
-	attributes := map[uint16][]byte{}
-	for _, m := range messages {
-		if m.Header.Type != kind {
-			continue
-		}
-		list, err := syscall.ParseNetlinkRouteAttr(&m)
-		if err != nil {
-			return err
-		}
-		clear(attributes)
-		for _, a := range list {
-			attributes[a.Attr.Type] = a.Value
-		}
-		fn(m.Data, attributes)
-	}
-	return nil
+	return !errors.Is(err, unix.EADDRNOTAVAIL)
 }

@@ -6,6 +6,8 @@
 // It never renews a heartbeat by itself. Each Beat does that, and Probers send one after each probe. They run where the entry came from,
 // so a probe has the rights of the other commands there: those of the agent for the configuration, and root's for the services file.
 //
+// The kernel chooses {address}. When that changes, the Registry has the probe run early, and keeps the old value until the new one is written.
+//
 // A host that is put out may be off, so the command that changes the policy removes its values. It recognises them by a mark, see
 // record.Entry.IsRegistration.
 package registration

@@ -1,7 +1,6 @@
 package registration
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -13,20 +12,43 @@ import (
 	"syncagent/sync/trigger"
 )
 
-// retryInterval is how soon a probe runs again if its value was not renewed.
-const retryInterval = 2 * time.Second
+const (
+	retryInterval   = 2 * time.Second // how soon a probe runs again if its value was not renewed
+	confirmInterval = time.Second     // the same, if it has passed, but not often enough
+	maxDoubt        = 5               // passes in a row that outweigh any number of failures
+)
+
+// health weighs the results of a probe. Each failure takes one pass to outweigh it. So a single failure costs a host nothing, while the
+// retries of a probe that mostly fails do not keep it listed.
+type health struct {
+	doubt   int    // failures that no pass has outweighed
+	failure string // the last one; empty if there is no doubt
+}
+
+func (h health) after(err error) health {
+	switch {
+	case err != nil:
+		return health{min(h.doubt+1, maxDoubt), err.Error()}
+	case h.doubt > 1:
+		return health{h.doubt - 1, h.failure}
+	}
+	return health{}
+}
 
 // Probe runs the probe of an entry once. Without one it passes. The output may hold secrets, and the error does not.
 func Probe(ctx context.Context, e *spec.Registration) (output []byte, err error) {
 	if len(e.Probe) == 0 {
 		return nil, nil
 	}
-	args, err := withAddress(e.Network, e.Probe...)
+	address, err := addressFor(e.Network, e.Probe...)
 	if err != nil {
 		return nil, err
 	}
-	timeout := cmp.Or(time.Duration(e.Timeout), min(e.Interval(), spec.DefaultTimeout))
-	result := trigger.Command{Args: args, Timeout: timeout}.Run(ctx, nil)
+	var args []string
+	for _, arg := range e.Probe {
+		args = append(args, fillAddress(arg, address))
+	}
+	result := trigger.Command{Args: args, Timeout: e.ProbeTimeout()}.Run(ctx, nil)
 	if result.Err != nil {
 		return result.Output, fmt.Errorf("its probe fails: %w", result.Err)
 	}
@@ -79,38 +101,46 @@ func (p *Probers) Set(ctx context.Context, entries []spec.Registration) {
 func (p *Probers) Stop() { p.Set(context.Background(), nil) }
 
 func (p *Probers) run(ctx context.Context, e *spec.Registration) {
-	for logged := ""; ; {
-		failure := ""
+	var h health
+	for logged := ""; ctx.Err() == nil; logged = h.failure {
 		output, err := Probe(ctx, e)
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil {
-			failure = err.Error()
+		h = h.after(err)
+		if h.failure != "" && h.failure != logged {
+			p.logFailure(ctx, e, h.failure, output)
 		}
-		if failure != "" && failure != logged {
-			p.Log.Warn("a registration is not renewed", "registration", e.Title(), "error", failure, "output", string(output))
-		}
-		logged = failure
-		rest := min(retryInterval, e.Interval())
-		if p.Beat(ctx, e.Title(), failure) {
+		rest := retryInterval
+		switch {
+		case p.Beat(ctx, e.Title(), h.failure):
 			rest = e.Interval()
+		case err == nil && h.doubt > 0:
+			rest = confirmInterval
 		}
-		if !p.rest(ctx, e.Title(), rest) {
-			return
+		if p.rest(ctx, e.Title(), min(rest, e.Interval())) {
+			h = health{} // earlier failures were those of a drained host, or of another address
 		}
 	}
 }
 
-// rest returns after d, or as soon as the entry is resumed. It returns false if ctx ends.
-func (p *Probers) rest(ctx context.Context, name string, d time.Duration) bool {
+func (p *Probers) logFailure(ctx context.Context, e *spec.Registration, failure string, output []byte) {
+	level, message := slog.LevelWarn, "a registration is not renewed"
+	if e.ProbeSelectsRole {
+		level, message = slog.LevelInfo, "this host does not have the role of a registration"
+	}
+	p.Log.Log(ctx, level, message, "registration", e.Title(), "error", failure, "output", string(output))
+}
+
+// rest returns false after d or when ctx ends, and true as soon as the probe is due early.
+func (p *Probers) rest(ctx context.Context, name string, d time.Duration) (early bool) {
 	for end := time.Now().Add(d); ctx.Err() == nil && time.Now().Before(end); {
 		if p.AwaitResume(ctx, name, time.Until(end)) {
-			break
+			return true
 		}
 		pause.For(ctx, min(retryInterval, time.Until(end))) // if time is left, the agent is down
 	}
-	return ctx.Err() == nil
+	return false
 }
 
 // Has reports whether a list has an entry with the same settings.

@@ -21,8 +21,13 @@ import (
 	"syncagent/sync/spec"
 )
 
-// lookInterval is how soon a new address, name or policy is noticed, or a fact that somebody has overwritten.
-const lookInterval = 5 * time.Second
+const (
+	// lookInterval is how soon a new address is noticed, or a fact that somebody has overwritten. With its probe, a heartbeat has five
+	// seconds to follow.
+	lookInterval = 2 * time.Second
+	// idleInterval replaces it on a host without registrations, which may still have a value to delete.
+	idleInterval = 10 * time.Second
+)
 
 // Options are what a Registry is given.
 type Options struct {
@@ -31,32 +36,29 @@ type Options struct {
 	Dir   string                         // for its state
 	Alarm func(byPath map[string]string) // gets all that is wrong at present
 	Log   *slog.Logger
+
+	Peers      func() []Peer
+	JudgeClock func(now time.Time) // makes the store refuse writes if the peers show that the clock is wrong
 }
 
-// Registry writes the registrations of a host. It is safe for concurrent use. All methods but Configure and Status may wait for the store.
+// Registry writes the registrations of a host. It is safe for concurrent use. Only methods that take a context may wait for the store.
 type Registry struct {
 	o       Options
+	started time.Time
 	changed pause.Signal
 
-	configured atomic.Pointer[[]spec.Registration]
-	status     atomic.Pointer[[]*apiv1.Registration]
+	configured  atomic.Pointer[[]spec.Registration]
+	status      atomic.Pointer[[]*apiv1.Registration]
+	everWritten atomic.Pointer[map[string]bool]
 
 	mu       sync.Mutex
 	state    *state
 	declared *acl.Policy    // that of the last Declare, or else the first one since the start
 	settled  []value        // as of the last look
 	beats    map[entry]beat // the last one of each heartbeat
-	resumes  chan struct{}  // each Resume closes and replaces it
+	woken    chan struct{}  // see wakeProbers
 	stopping bool           // the host shuts down, so heartbeats are withdrawn
 	left     bool           // the host leaves the network, so all are
-}
-
-// beat is the outcome of a probe and of the renewal after it.
-type beat struct {
-	at      time.Time // before the first one: when the entry came
-	renewed bool
-	failure string
-	resumed bool // a pause has ended since, and AwaitResume has not reported that
 }
 
 // New returns a Registry with the entries of a configuration.
@@ -65,9 +67,13 @@ func New(configured []spec.Registration, o Options) *Registry {
 	if err != nil {
 		o.Log.Warn("the record of the registrations is lost: pauses end, and values of removed entries stay", "error", err)
 	}
-	r := &Registry{o: o, changed: pause.NewSignal(), state: s, declared: o.Store.Policy(), beats: map[entry]beat{}, resumes: make(chan struct{})}
+	r := &Registry{
+		o: o, started: time.Now(), changed: pause.NewSignal(),
+		state: s, declared: o.Store.Policy(), beats: map[entry]beat{}, woken: make(chan struct{}),
+	}
 	r.configured.Store(&configured)
 	r.status.Store(new([]*apiv1.Registration))
+	r.everWritten.Store(new(s.everWritten()))
 	return r
 }
 
@@ -76,6 +82,9 @@ func (r *Registry) Configure(entries []spec.Registration) {
 	r.configured.Store(&entries)
 	r.changed.Notify()
 }
+
+// PolicyChanged makes the Registry look at once, since the host may have a new name.
+func (r *Registry) PolicyChanged() { r.changed.Notify() }
 
 // Run keeps the values, and probes the entries of the configuration, until ctx ends. It deletes nothing then: the agent may only restart.
 func (r *Registry) Run(ctx context.Context) error {
@@ -91,19 +100,26 @@ func (r *Registry) Run(ctx context.Context) error {
 		configured := *r.configured.Load() // first, so that no probe is newer than the look
 		r.mu.Lock()
 		_ = r.settle(ctx) // the alarms have it
+		interval := lookInterval
+		if len(r.settled) == 0 {
+			interval = idleInterval
+		}
 		r.mu.Unlock()
 		probers.Set(ctx, configured)
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.changed:
-		case <-pause.Beat(lookInterval):
+		case <-pause.Beat(interval):
 		}
 	}
 }
 
 // Status describes the registrations as of the last look.
 func (r *Registry) Status() []*apiv1.Registration { return *r.status.Load() }
+
+// EverWritten returns whether this host has written each entry from the services file since it got it, by name.
+func (r *Registry) EverWritten() map[string]bool { return *r.everWritten.Load() }
 
 // Declare replaces the entries from the services file. With dryRun it only says what would keep each of them from being written.
 func (r *Registry) Declare(ctx context.Context, messages []*apiv1.RegistrationEntry, dryRun bool) ([]*apiv1.Registration, error) {
@@ -129,70 +145,11 @@ func (r *Registry) Declare(ctx context.Context, messages []*apiv1.RegistrationEn
 	}
 	r.declared = r.o.Store.Policy()
 	if !slices.Equal(entries, r.state.OfGroups) {
-		r.state.OfGroups = entries
-		_ = r.settle(ctx) // the alarms have it
+		r.state.declare(entries)
+		_ = r.settle(ctx)  // the alarms have it
+		r.changed.Notify() // for the interval of Run
 	}
 	return nil, r.state.save()
-}
-
-// Beat takes the result of a probe, and renews the heartbeat if there is no failure. OfGroups says where the entry is from.
-func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool) (renewed bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := r.heartbeat(name, ofGroups)
-	if i < 0 {
-		return false
-	}
-	v, now := r.settled[i], beat{at: time.Now()}
-	switch {
-	case v.withdrawn || v.err != nil:
-	case failure != "":
-		now.failure = failure
-	default:
-		if err := r.write(ctx, v, v.TTL); err != nil {
-			now.failure = err.Error()
-		}
-		now.renewed = now.failure == ""
-	}
-	if last := r.beats[v.entry]; last.renewed != now.renewed || last.failure != now.failure {
-		r.changed.Notify() // for the status and the alarms
-	}
-	r.beats[v.entry] = now
-	return now.renewed
-}
-
-// heartbeat returns the index of a heartbeat in r.settled, or -1.
-func (r *Registry) heartbeat(name string, ofGroups bool) int {
-	return slices.IndexFunc(r.settled, func(v value) bool { return v.Name == name && v.ofGroups == ofGroups && v.TTL > 0 })
-}
-
-// AwaitResume returns true as soon as the pause of a heartbeat has ended since its last Beat, and false after limit or when ctx ends.
-func (r *Registry) AwaitResume(ctx context.Context, name string, limit time.Duration, ofGroups bool) bool {
-	for over := time.After(limit); ; {
-		resumed, next := r.takeResume(name, ofGroups)
-		if resumed {
-			return true
-		}
-		select {
-		case <-next:
-		case <-over:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
-// takeResume reports each end of a pause once. If there is none, the next Resume closes next.
-func (r *Registry) takeResume(name string, ofGroups bool) (resumed bool, next <-chan struct{}) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := r.heartbeat(name, ofGroups)
-	if i < 0 || !r.beats[r.settled[i].entry].resumed {
-		return false, r.resumes
-	}
-	r.beats[r.settled[i].entry] = beat{at: time.Now()}
-	return true, nil
 }
 
 // Pause deletes the values of the named entries, and keeps them away until Resume. No name means all.
@@ -219,11 +176,10 @@ func (r *Registry) Resume(ctx context.Context, names []string) error {
 	r.state.Paused = slices.DeleteFunc(r.state.Paused, func(e entry) bool { return slices.ContainsFunc(chosen, e.continues) })
 	for _, v := range r.settled {
 		if v.withdrawn && v.TTL > 0 && !r.state.isPaused(v.entry) {
-			r.beats[v.entry] = beat{at: time.Now(), resumed: true}
+			r.beats[v.entry] = beat{at: time.Now(), due: true}
 		}
 	}
-	close(r.resumes)
-	r.resumes = make(chan struct{})
+	r.wakeProbers()
 	return r.settle(ctx)
 }
 
@@ -264,20 +220,28 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 	var status []*apiv1.Registration
 	var paused []entry
 	faults, beats := map[string]string{}, map[entry]beat{}
+	peers := sync.OnceValue(r.o.Peers)
 	for _, v := range values {
+		var b beat
+		if v.TTL > 0 {
+			b = r.follow(ctx, v)
+			beats[v.entry] = b
+		}
 		var registered bool
 		if v.err == nil && !v.withdrawn {
 			registered, v.err = r.keep(ctx, v)
 		}
-		if v.TTL > 0 {
-			beats[v.entry] = cmp.Or(r.beats[v.entry], beat{at: time.Now()})
-			v.err = cmp.Or(v.err, beats[v.entry].fault(v.TTL))
+		if v.TTL > 0 && v.err == nil {
+			v.err = b.fault(v.TTL)
+		}
+		if v.TTL > 0 && v.err == nil && b.renewed {
+			v.err = skewFault(v.TTL, r.readers(v.path, peers()))
 		}
 		if v.paused {
 			paused = append(paused, v.entry)
 		}
 		m := v.message()
-		m.Registered = registered
+		m.Registered, m.OtherRole = registered && !b.otherRole, b.otherRole
 		status = append(status, m)
 		if m.GetError() != "" && !errors.Is(v.err, errNoName) { // other alarms say why a host has not joined
 			faults[m.GetPath()] = "registration " + v.Name + ": " + m.GetError()
@@ -285,30 +249,27 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 	}
 	r.settled, r.beats, r.state.Paused = values, beats, paused
 	for path, name := range r.state.Written {
-		if slices.ContainsFunc(values, func(v value) bool { return v.claims(path, name) }) {
+		if slices.ContainsFunc(values, func(v value) bool { return v.claims(path, name, beats[v.entry]) }) {
 			continue
 		}
-		if err := r.remove(ctx, path); err != nil {
+		if err := r.remove(ctx, path, name); err != nil {
 			failed = fmt.Errorf("registration %s: its value cannot be deleted: %w", name, err)
 			faults[path] = failed.Error()
 		}
 	}
+	r.state.keepDeletes(status)
 	r.status.Store(&status)
+	r.everWritten.Store(new(r.state.everWritten()))
 	if ctx.Err() == nil {
 		r.o.Alarm(faults)
 	}
 	return errors.Join(failed, r.state.save())
 }
 
-// fault says why a heartbeat with this last beat is not renewed.
-func (b beat) fault(ttl time.Duration) error {
-	if time.Since(b.at) > ttl+lookInterval {
-		return errors.New("its probe does not run: `systemctl status syncagent-services` says why")
-	}
-	if b.failure != "" {
-		return errors.New(b.failure)
-	}
-	return nil
+// readers returns those of some peers that may read a path.
+func (r *Registry) readers(path string, peers []Peer) []Peer {
+	policy := r.o.Store.Policy()
+	return slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Skew.Abs() <= leastSkew || !policy.MayReadPath(p.Key, path) })
 }
 
 // keep writes a fact if the store lacks it, and reports whether the store has the value.
@@ -319,10 +280,11 @@ func (r *Registry) keep(ctx context.Context, v value) (registered bool, err erro
 	}
 	if stored != nil { // the entry may have had another name, or the record was lost
 		r.state.Written[v.path] = v.Name
+		r.state.noteStored(v.Name)
 	}
 	if v.TTL > 0 {
 		if stored != nil && stored.Expires.IsZero() { // it was a fact, which would stay if the probe never passed
-			err = r.write(ctx, v, v.TTL)
+			err = r.write(ctx, v, r.o.Store.AgentTime().Add(v.TTL))
 		}
 		return stored != nil, err
 	}
@@ -333,7 +295,11 @@ func (r *Registry) keep(ctx context.Context, v value) (registered bool, err erro
 			return true, nil
 		}
 	}
-	err = r.write(ctx, v, most)
+	var expires time.Time
+	if most > 0 {
+		expires = r.o.Store.AgentTime().Add(most)
+	}
+	err = r.write(ctx, v, expires)
 	return err == nil, err
 }
 
@@ -356,8 +322,8 @@ func (r *Registry) stored(path string) (own *crdtstore.Item, marked bool, err er
 	return snapshot.OwnValue(path)
 }
 
-// write stores a value. A TTL of zero means none.
-func (r *Registry) write(ctx context.Context, v value, ttl time.Duration) error {
+// write stores a value. An expiry of zero means none.
+func (r *Registry) write(ctx context.Context, v value, expires time.Time) error {
 	if v.ofGroups && r.declared.LosesPlace(r.o.Self, r.o.Store.Policy()) { // the admin's command may just have deleted the value
 		if stored, _, _ := r.stored(v.path); stored == nil {
 			return errors.New("this host has left a group, and its services have not followed yet: see `systemctl status syncagent-services`")
@@ -366,25 +332,30 @@ func (r *Registry) write(ctx context.Context, v value, ttl time.Duration) error 
 	if err := r.state.note(v.path, v.Name); err != nil {
 		return err
 	}
-	op := crdtstore.Op{Path: v.path, Value: []byte(v.text), Mode: crdtstore.NoMode, Registration: true}
-	if ttl > 0 {
-		op.Expires = r.o.Store.AgentTime().Add(ttl)
-	}
+	op := crdtstore.Op{Path: v.path, Value: []byte(v.text), Mode: crdtstore.NoMode, Expires: expires, Registration: true}
 	_, err := r.o.Store.Write(ctx, []crdtstore.Op{op})
+	if err == nil {
+		r.state.noteStored(v.Name)
+	}
 	return err
 }
 
-// remove deletes the value at a path, unless somebody else has written there since.
-func (r *Registry) remove(ctx context.Context, path string) error {
+// remove deletes the value that the named entry has written at a path, unless somebody else has written there since.
+func (r *Registry) remove(ctx context.Context, path, name string) error {
 	if r.o.Store.Policy() == nil {
 		return crdtstore.ErrNoPolicy
 	}
 	stored, _, err := r.stored(path)
-	if err == nil && stored != nil {
-		_, err = r.o.Store.Write(ctx, []crdtstore.Op{{Path: path, Delete: true, Registration: true}})
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		delete(r.state.Written, path)
+	if stored != nil {
+		version, err := r.o.Store.Write(ctx, []crdtstore.Op{{Path: path, Delete: true, Registration: true}})
+		if err != nil {
+			return err
+		}
+		r.state.Deletes = append(r.state.Deletes, deletion{name, path, version.String()})
 	}
-	return err
+	delete(r.state.Written, path)
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -17,14 +18,20 @@ var (
 	errClash  = errors.New("an earlier entry of this host has the same name or path")
 )
 
+// filled is the path and the text of an entry without placeholders.
+type filled struct {
+	path, text string
+	address    netip.Addr // zero if neither has it
+}
+
 // value is what an entry stands for on this host at present.
 type value struct {
 	entry
-	path, text string // empty if they cannot be filled in
-	err        error  // why it cannot be written
-	ofGroups   bool
-	paused     bool
-	withdrawn  bool // by a pause, a shutdown or `leave`
+	filled          // zero if the entry cannot be filled in
+	err       error // why it cannot be written
+	ofGroups  bool
+	paused    bool
+	withdrawn bool // by a pause, a shutdown or `leave`
 }
 
 // values returns those of the configuration, and then those of some entries from the services file.
@@ -33,7 +40,7 @@ func (r *Registry) values(ofGroups []entry) (all []value) {
 	for i, e := range slices.Concat(configured, ofGroups) {
 		v := value{entry: e, ofGroups: i >= len(configured), paused: r.state.isPaused(e)}
 		v.withdrawn = v.paused || r.left || (r.stopping && e.TTL > 0)
-		v.path, v.text, v.err = e.fill(policy.Alias(r.o.Self))
+		v.filled, v.err = e.fill(policy.Alias(r.o.Self))
 		clashes := func(other value) bool { return other.Name == e.Name || (v.path != "" && other.path == v.path) }
 		switch {
 		case slices.ContainsFunc(all, clashes):
@@ -47,26 +54,31 @@ func (r *Registry) values(ofGroups []entry) (all []value) {
 }
 
 // fill returns the path and the text for the host with this name.
-func (e entry) fill(name string) (path, text string, err error) {
+func (e entry) fill(name string) (filled, error) {
 	if !selfpath.IsName(name) {
-		return "", "", errNoName
+		return filled{}, errNoName
 	}
-	filled, err := withAddress(e.Network, e.Path, e.Text)
+	address, err := addressFor(e.Network, e.Path, e.Text)
 	if err != nil {
-		return "", "", err
+		return filled{}, err
 	}
-	path, text = selfpath.Expand(spec.Unescaped(filled[0]), name), selfpath.Expand(spec.Unescaped(filled[1]), name)
-	if err := record.CheckPath(path); err != nil {
-		return "", "", fmt.Errorf("path: %w", err)
+	expand := func(text string) string { return selfpath.Expand(spec.Unescaped(fillAddress(text, address)), name) }
+	f := filled{expand(e.Path), expand(e.Text), address}
+	if err := record.CheckPath(f.path); err != nil {
+		return filled{}, fmt.Errorf("path: %w", err)
 	}
-	return path, text, nil
+	return f, nil
 }
 
-// claims reports whether the value that the named entry has written at a path has to stay for this one. It does while the entry cannot be
-// filled in: a host may lack its address for a moment after a boot.
-func (v value) claims(path, name string) bool {
+// claims reports whether the value that the named entry has written at a path has to stay for this one, whose last beat is b. It does
+// while the entry cannot be filled in: a host may lack its address for a moment after a boot. A heartbeat also keeps its last path until
+// it has written a new one.
+func (v value) claims(path, name string, b beat) bool {
+	if v.withdrawn || b.otherRole {
+		return false
+	}
 	unknown := v.path == "" && !errors.Is(v.err, errClash)
-	return !v.withdrawn && (v.path == path || (unknown && v.Name == name))
+	return v.path == path || b.last.path == path || (unknown && v.Name == name)
 }
 
 func (v value) message() *apiv1.Registration {

@@ -142,9 +142,11 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 	if err != nil {
 		return err
 	}
-	_ = h.follow(ctx, true)     // the file is in force, and the report has the error
-	for _, r := range untried { // their probes have just passed, and `--wait` promises their values
-		beat(ctx, h.env, r.Title(), "")
+	_ = h.follow(ctx, true) // the file is in force, and the report has the error
+	for _, r := range untried {
+		if r.passed { // `--wait` promises its value
+			beat(ctx, h.env, r.Title(), "")
+		}
 	}
 	return nil
 }

@@ -3,8 +3,8 @@
 package services
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -20,7 +20,8 @@ import (
 )
 
 // A registration has no unit and no files. The follower declares those of the file in force to the agent, which writes them, and runs
-// their probes itself, as root. A new or changed one is a part of the trial, so a bad probe stops at the first host.
+// their probes itself, as root. A new or changed one is a part of the trial. A failing probe only says that a host is not healthy,
+// so it refuses a file only if the probe that it replaces passes there.
 
 // probePatience is how long a probe may keep failing in a trial. The application may just have been restarted.
 const probePatience = 10 * time.Second
@@ -103,47 +104,116 @@ func declare(ctx context.Context, env *Env, all []spec.Registration) error {
 	return nil
 }
 
+// untriedRegistration is a new or changed entry.
+type untriedRegistration struct {
+	spec.Registration
+	old    *spec.Registration // that it replaces; nil: it is new
+	passed bool               // its probe has just passed in the trial
+}
+
 // untriedRegistrations returns those that a file adds or changes for these groups. A host that comes late tries none: it is normal for its
 // application to start later, and it raises an alarm until then.
-func (h *host) untriedRegistrations(s *Signed, groups []string) []spec.Registration {
+func (h *host) untriedRegistrations(s *Signed, groups []string) []untriedRegistration {
 	if h.comesLateTo(s) {
 		return nil
 	}
 	file, _ := s.File() // runnable has parsed it
-	passed := h.registrations()
-	return slices.DeleteFunc(file.RegistrationsOf(groups...), func(r spec.Registration) bool { return registration.Has(passed, &r) })
+	return untriedAmong(file.RegistrationsOf(groups...), h.registrations())
 }
 
-// proveRegistrations returns an error unless each of them could be written now, or is paused. It writes nothing.
-func proveRegistrations(ctx context.Context, env *Env, all []spec.Registration) error {
-	if len(all) == 0 {
-		return nil
+func untriedAmong(next, inForce []spec.Registration) (all []untriedRegistration) {
+	for _, r := range next {
+		if registration.Has(inForce, &r) {
+			continue
+		}
+		u := untriedRegistration{Registration: r}
+		i := slices.IndexFunc(inForce, func(old spec.Registration) bool { return old.Title() == r.Title() })
+		if i < 0 {
+			i = slices.IndexFunc(inForce, func(old spec.Registration) bool { return old.Path == r.Path })
+		}
+		if i >= 0 {
+			u.old = &inForce[i]
+		}
+		all = append(all, u)
 	}
-	answer, err := ask(ctx, env, env.Agent.Registrations.Declare, &apiv1.DeclareRequest{Entries: registration.Messages(all), DryRun: true})
-	if err != nil {
-		return hidden("the agent does not take the registrations", err)
-	}
-	for _, found := range answer.GetRegistrations() {
-		i := slices.IndexFunc(all, func(r spec.Registration) bool { return r.Title() == found.GetName() })
-		var output []byte
+	return all
+}
+
+// proveRegistrations returns an error if one of them would take this host out of a list, or could not be written although the entry
+// before it could. It writes nothing, and notes whose probes have passed.
+func proveRegistrations(ctx context.Context, env *Env, all []untriedRegistration) error {
+	for i := range all {
+		u := &all[i]
+		state, err := dryRun(ctx, env, &u.Registration)
 		switch {
-		case i < 0 || found.GetPaused():
-		case found.GetError() != "":
-			err = errors.New(found.GetError())
+		case err != nil:
+		case state == nil || state.GetPaused():
+		case state.GetError() != "":
+			err = u.judgeFault(ctx, env, state.GetError())
 		default:
-			output, err = awaitProbe(ctx, &all[i])
+			err = u.judgeProbe(ctx, probePatience)
 		}
 		if err != nil {
-			return &failure{brief: fmt.Sprintf("registration %s: %v", found.GetName(), err), detail: string(output)}
+			return err
 		}
 	}
 	return nil
 }
 
-func awaitProbe(ctx context.Context, r *spec.Registration) (output []byte, err error) {
-	for end := time.Now().Add(probePatience); ; {
+// dryRun returns the state that the agent would give an entry, or nil if it clashes with one of the configuration.
+func dryRun(ctx context.Context, env *Env, r *spec.Registration) (*apiv1.Registration, error) {
+	request := &apiv1.DeclareRequest{Entries: registration.Messages([]spec.Registration{*r}), DryRun: true}
+	answer, err := ask(ctx, env, env.Agent.Registrations.Declare, request)
+	if err != nil {
+		return nil, hidden("the agent does not take the registrations", err)
+	}
+	return cmp.Or(answer.GetRegistrations()...), nil
+}
+
+// judgeFault returns the refusal for an entry that cannot be written, unless the old one has the same fault.
+func (u *untriedRegistration) judgeFault(ctx context.Context, env *Env, fault string) error {
+	if u.old != nil {
+		before, err := dryRun(ctx, env, u.old)
+		if err != nil || before.GetError() == fault {
+			return err
+		}
+	}
+	return &failure{brief: fmt.Sprintf("registration %s: %s", u.Title(), fault)}
+}
+
+// judgeProbe runs the probe, and returns a refusal if it has changed and keeps failing while the old one passes.
+func (u *untriedRegistration) judgeProbe(ctx context.Context, patience time.Duration) error {
+	compared := u.changesProbe()
+	expected := u.old == nil && !u.ProbeSelectsRole // `--wait` promises the value of a healthy host
+	if !compared && !expected {
+		patience = 0
+	}
+	output, err := awaitProbe(ctx, &u.Registration, patience)
+	u.passed = err == nil
+	if u.passed || !compared || !passes(ctx, u.old) {
+		return ctx.Err()
+	}
+	return &failure{brief: fmt.Sprintf("registration %s: %v, while the probe before it passes", u.Title(), err), detail: string(output)}
+}
+
+// changesProbe reports whether the probe differs from an old one that can be compared with it. One that begins to select a role is meant
+// to fail on healthy hosts.
+func (u *untriedRegistration) changesProbe() bool {
+	if u.old == nil || (u.ProbeSelectsRole && !u.old.ProbeSelectsRole) {
+		return false
+	}
+	return !slices.Equal(u.Probe, u.old.Probe) || u.Network != u.old.Network || u.ProbeTimeout() < u.old.ProbeTimeout()
+}
+
+func passes(ctx context.Context, r *spec.Registration) bool {
+	_, err := registration.Probe(ctx, r)
+	return err == nil
+}
+
+func awaitProbe(ctx context.Context, r *spec.Registration, patience time.Duration) (output []byte, err error) {
+	for end := time.Now().Add(patience); ; {
 		output, err = registration.Probe(ctx, r)
-		if err == nil || time.Now().After(end) || !pause.For(ctx, time.Second) {
+		if err == nil || !time.Now().Before(end) || !pause.For(ctx, time.Second) {
 			return output, err
 		}
 	}
@@ -155,7 +225,7 @@ func beat(ctx context.Context, env *Env, name, failure string) (renewed bool) {
 	return answer.GetRenewed()
 }
 
-// awaitResume reports whether the pause of a heartbeat has ended within limit.
+// awaitResume reports whether the probe of a heartbeat has fallen due early within limit.
 func awaitResume(ctx context.Context, env *Env, name string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit+shortTimeout)
 	defer cancel()

@@ -50,3 +50,28 @@ func TestFollowerProbesAResumedHeartbeatAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAChangedProbeThatFailsBesideAPassingOneRefusesAFile(t *testing.T) {
+	entry := func(probe string, ttl time.Duration, role bool) []spec.Registration {
+		return []spec.Registration{{Name: "web", Path: "/web/{self}", TTL: spec.Duration(ttl), Probe: []string{"sh", "-c", probe}, ProbeSelectsRole: role}}
+	}
+	healthy, sick := entry("true", time.Hour, false), entry("false", time.Hour, false)
+	for name, c := range map[string]struct {
+		old, next       []spec.Registration
+		refused, passed bool
+	}{
+		"a new entry":                   {nil, healthy, false, true},
+		"a new entry on a sick host":    {nil, sick, false, false},
+		"a typo":                        {healthy, sick, true, false},
+		"a repair":                      {sick, healthy, false, true},
+		"a new probe on a sick host":    {sick, entry("exit 2", time.Hour, false), false, false},
+		"a new TTL on a sick host":      {sick, entry("false", time.Minute, false), false, false},
+		"a probe that begins to select": {healthy, entry("false", time.Hour, true), false, false},
+		"a typo on the primary":         {entry("true", time.Hour, true), entry("false", time.Hour, true), true, false},
+	} {
+		u := untriedAmong(c.next, c.old)[0]
+		if err := u.judgeProbe(t.Context(), 0); (err != nil) != c.refused || u.passed != c.passed {
+			t.Errorf("%s: got the refusal %v and passed=%t, want refused=%t and passed=%t", name, err, u.passed, c.refused, c.passed)
+		}
+	}
+}

@@ -103,7 +103,7 @@ var (
 	RegistrationFailing = define(Kind{
 		Code:   "registration-failing",
 		Means:  "this host cannot write, renew or delete a value that it keeps about itself",
-		Detail: "Possible causes: its probe fails, the host has no single address, or the policy has no rule for the path",
+		Detail: "Possible causes: its probe fails, the host has no address for it, the policy has no rule for the path, or the clock skew to a reader is too large for its TTL",
 		Hint:   "correct what the message names; the log has the output of a probe. During maintenance: syncagent registrations pause",
 	})
 	BadReload = define(Kind{
@@ -175,7 +175,7 @@ var (
 		Code: "disk-full", Urgency: refusesWrites,
 		Means: "the agent cannot store more data in data_dir",
 		Detail: "Possible causes: the disk is full, it has no free inodes, or a quota, permission or limit prevents new files. With less than " +
-			"store.min_free left, the agent refuses puts and large values. Below half of that, it refuses all data from other hosts",
+			"store.min_free left, the agent refuses puts and large values. Below half of that, it refuses registrations and all data from other hosts",
 		Hint: "free space on the disk of data_dir, or lower store.min_free; if data_dir is large, syncagent history / shows who writes " +
 			"much, and syncagent doctor --scrub, followed by a restart of the agent, frees the space of replaced values",
 	})

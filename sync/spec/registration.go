@@ -30,12 +30,14 @@ type Registration struct {
 	Path string `yaml:"path" required:"true" example:"'/backends/web/{self}'"`
 	// the value; {self} and {address} are filled in
 	Text string `yaml:"text" required:"true" example:"'{address}:80'"`
-	// {address} is the address that this host has in this network; default: the address of the default route, IPv4 first
+	// {address} is the address from which this host sends to this network, and must be in it; default: by the default route, IPv4 first
 	Network string `yaml:"network" example:"10.0.0.0/8"`
 	// the value expires after this time, and is renewed after a third of it; default: it stays, and is written only when it changes
 	TTL Duration `yaml:"ttl" example:"1m"`
 	// health check that must pass before each renewal; {address} is filled in. A plain string is run by the shell
 	Probe []string `yaml:"probe" is:"command" needs:"ttl" why:"after which the value of a failing host would go" example:"[curl, -fsS, 'http://{address}:80/']"`
+	// the probe selects the hosts that have a role, such as the primary of a database: a failure deletes the value at once, and raises no alarm
+	ProbeSelectsRole bool `yaml:"probe_selects_role" needs:"probe" why:"to select the role" example:"false"`
 	// time limit for the probe; default: a third of ttl, at most 30s
 	Timeout Duration `yaml:"timeout" needs:"probe" why:"to run" example:"5s"`
 }
@@ -45,6 +47,11 @@ func (r *Registration) Title() string { return cmp.Or(r.Name, r.Path) }
 
 // Interval returns the time between two renewals. One failed probe does not let the value expire.
 func (r *Registration) Interval() time.Duration { return time.Duration(r.TTL) / 3 }
+
+// ProbeTimeout returns the time limit of the probe.
+func (r *Registration) ProbeTimeout() time.Duration {
+	return cmp.Or(time.Duration(r.Timeout), min(r.Interval(), DefaultTimeout))
+}
 
 // check looks at what no tag says.
 func (r *Registration) check(k *checker) {

@@ -12,6 +12,11 @@ const defaultRoute = `printf '[Route]\nDestination=0.0.0.0/0\nScope=link\n' >>/e
 systemctl restart systemd-networkd
 ip route replace default dev host0`
 
+// notesItsStop makes nginx start after the agent, as an application with a mirror does, and save the state of the registrations when it stops.
+const notesItsStop = `mkdir -p /etc/systemd/system/nginx.service.d
+printf '[Unit]\nAfter=syncagent.service\n[Service]\nExecStopPost=cp /var/lib/syncagent/registrations.json /var/lib/at-stop\n' >/etc/systemd/system/nginx.service.d/stop.conf
+systemctl daemon-reload`
+
 const shopDatabase = `echo "listen_addresses = '*'" >/etc/postgresql/15/main/conf.d/listen.conf
 systemctl restart postgresql@15-main
 cd /; runuser -u postgres -- psql -c "create user shop password 'secret'" -c 'create database shop'`
@@ -46,6 +51,7 @@ func TestRegistrations(t *testing.T) {
 			b.want("web2")
 			return block
 		}},
+		example{begins: "    - name: primary", except: "it needs Patroni; TestRegistrationsOnSickHosts has a role"},
 		example{begins: "syncagent registrations pause", on: "web3", then: "web3: " + isBarred},
 		example{begins: "syncagent registrations resume", on: "web3", then: "web3: " + connects},
 		example{begins: "syncagent acl show | sed", on: "admin", adapt: func(block string) string {
@@ -110,12 +116,14 @@ func troubleShop(b balancers) {
 	b.want("web2 web3")
 
 	path := strings.TrimSpace(b.run("web1", "syncagent ls /backends/web | grep web3"))
+	web3.must(notesItsStop)
 	_, _ = web3.run("systemctl poweroff") // it may end its own shell
 	b.host("web1").soon("syncagent history " + path + " | grep delete")
 	web3.stop()
 	if err := web3.boot(); err != nil {
 		b.t.Fatal(err)
 	}
+	web3.must("grep deletes /var/lib/at-stop")
 	b.want("web2 web3")
 
 	web3.stop()

@@ -8675,8 +8675,12 @@ type Registration struct {
 	// The store has its value.
 	Registered bool `protobuf:"varint,3,opt,name=registered,proto3" json:"registered,omitempty"`
 	Paused     bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	// Why it is not written or renewed. Empty: nothing is wrong.
-	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// Why it is not written or renewed, or why other hosts do not see it. Empty: nothing is wrong.
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// The last probe has found that this host does not have the role that it selects.
+	OtherRole bool `protobuf:"varint,6,opt,name=other_role,json=otherRole,proto3" json:"other_role,omitempty"`
+	// While it is paused: the deletes that have withdrawn its values, as versions by path.
+	Deletes       map[string]string `protobuf:"bytes,7,rep,name=deletes,proto3" json:"deletes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8746,6 +8750,20 @@ func (x *Registration) GetError() string {
 	return ""
 }
 
+func (x *Registration) GetOtherRole() bool {
+	if x != nil {
+		return x.OtherRole
+	}
+	return false
+}
+
+func (x *Registration) GetDeletes() map[string]string {
+	if x != nil {
+		return x.Deletes
+	}
+	return nil
+}
+
 // RegistrationEntry has the settings of a registration, without its probe.
 type RegistrationEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -8754,9 +8772,10 @@ type RegistrationEntry struct {
 	Text    string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	Network string                 `protobuf:"bytes,4,opt,name=network,proto3" json:"network,omitempty"`
 	// 0: none.
-	TtlMs         int64 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TtlMs            int64 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	ProbeSelectsRole bool  `protobuf:"varint,6,opt,name=probe_selects_role,json=probeSelectsRole,proto3" json:"probe_selects_role,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RegistrationEntry) Reset() {
@@ -8822,6 +8841,13 @@ func (x *RegistrationEntry) GetTtlMs() int64 {
 		return x.TtlMs
 	}
 	return 0
+}
+
+func (x *RegistrationEntry) GetProbeSelectsRole() bool {
+	if x != nil {
+		return x.ProbeSelectsRole
+	}
+	return false
 }
 
 type DeclareRequest struct {
@@ -10235,9 +10261,12 @@ type HostReport struct {
 	// Of the agent's code, which the version of a program that embeds it does not show. 0: too old. 1: 0.10.0.
 	Revision uint32 `protobuf:"varint,122,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Only for 0.10.0: the answer to WaveQuestion.modes_of, one for each path, in place of all other fields. Empty: the host's release does not say.
-	Modes         []*PathMode `protobuf:"bytes,130,rep,name=modes,proto3" json:"modes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Modes []*PathMode `protobuf:"bytes,130,rep,name=modes,proto3" json:"modes,omitempty"`
+	// Whether the host has ever written each of its registrations from the services file, by the first eight bytes of the SHA-256 of the
+	// name, which may be a path. At most 100.
+	EverRegistered map[uint64]bool `protobuf:"bytes,140,rep,name=ever_registered,json=everRegistered,proto3" json:"ever_registered,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HostReport) Reset() {
@@ -10476,6 +10505,13 @@ func (x *HostReport) GetRevision() uint32 {
 func (x *HostReport) GetModes() []*PathMode {
 	if x != nil {
 		return x.Modes
+	}
+	return nil
+}
+
+func (x *HostReport) GetEverRegistered() map[uint64]bool {
+	if x != nil {
+		return x.EverRegistered
 	}
 	return nil
 }
@@ -16496,7 +16532,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16508,7 +16544,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16556,7 +16592,7 @@ type TrialStops_Service struct {
 
 func (x *TrialStops_Service) Reset() {
 	*x = TrialStops_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[194]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16568,7 +16604,7 @@ func (x *TrialStops_Service) String() string {
 func (*TrialStops_Service) ProtoMessage() {}
 
 func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[194]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16612,7 +16648,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16624,7 +16660,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17413,7 +17449,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\tundeleted\x18\x05 \x01(\tR\tundeleted\x12\x18\n" +
 	"\arevived\x18\x06 \x01(\bR\arevived\x12\x1c\n" +
 	"\tdisplaces\x18\a \x01(\bR\tdisplaces\x12\"\n" +
-	"\funregistered\x18\b \x01(\bR\funregistered\"\x84\x01\n" +
+	"\funregistered\x18\b \x01(\bR\funregistered\"\xa2\x02\n" +
 	"\fRegistration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1e\n" +
@@ -17421,13 +17457,20 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"registered\x18\x03 \x01(\bR\n" +
 	"registered\x12\x16\n" +
 	"\x06paused\x18\x04 \x01(\bR\x06paused\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"\x80\x01\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"other_role\x18\x06 \x01(\bR\totherRole\x12A\n" +
+	"\adeletes\x18\a \x03(\v2'.syncagent.v1.Registration.DeletesEntryR\adeletes\x1a:\n" +
+	"\fDeletesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x01\n" +
 	"\x11RegistrationEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x18\n" +
 	"\anetwork\x18\x04 \x01(\tR\anetwork\x12\x15\n" +
-	"\x06ttl_ms\x18\x05 \x01(\x03R\x05ttlMs\"d\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x03R\x05ttlMs\x12,\n" +
+	"\x12probe_selects_role\x18\x06 \x01(\bR\x10probeSelectsRole\"d\n" +
 	"\x0eDeclareRequest\x129\n" +
 	"\aentries\x18\x01 \x03(\v2\x1f.syncagent.v1.RegistrationEntryR\aentries\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"Y\n" +
@@ -17518,7 +17561,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x11follows_handovers\x18\v \x01(\bR\x10followsHandovers\x129\n" +
 	"\n" +
 	"last_heard\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\x12\x17\n" +
-	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xd6\t\n" +
+	"\atoo_old\x18\x15 \x01(\bR\x06tooOld\"\xf1\n" +
+	"\n" +
 	"\n" +
 	"HostReport\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x18\n" +
@@ -17554,11 +17598,15 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"lock_waits\x18y \x03(\v2\x16.syncagent.v1.LockWaitR\tlockWaits\x12\x1a\n" +
 	"\brevision\x18z \x01(\rR\brevision\x12-\n" +
-	"\x05modes\x18\x82\x01 \x03(\v2\x16.syncagent.v1.PathModeR\x05modes\x1a8\n" +
+	"\x05modes\x18\x82\x01 \x03(\v2\x16.syncagent.v1.PathModeR\x05modes\x12V\n" +
+	"\x0fever_registered\x18\x8c\x01 \x03(\v2,.syncagent.v1.HostReport.EverRegisteredEntryR\x0eeverRegistered\x1a8\n" +
 	"\n" +
 	"LostSEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"b\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aA\n" +
+	"\x13EverRegisteredEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"b\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12,\n" +
@@ -18188,7 +18236,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -18399,20 +18447,22 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*KnownRequest_Version)(nil),       // 206: syncagent.v1.KnownRequest.Version
 	(*KnownResponse_Incoming)(nil),     // 207: syncagent.v1.KnownResponse.Incoming
 	(*KnownResponse_Answer)(nil),       // 208: syncagent.v1.KnownResponse.Answer
-	nil,                                // 209: syncagent.v1.HostReport.LostSEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 210: syncagent.v1.ErasureAnswer.Obstacle
-	(*TrialStops_Service)(nil),         // 211: syncagent.v1.TrialStops.Service
-	(*HeldFiles_Service)(nil),          // 212: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 213: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 214: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 215: google.protobuf.MethodOptions
+	nil,                                // 209: syncagent.v1.Registration.DeletesEntry
+	nil,                                // 210: syncagent.v1.HostReport.LostSEntry
+	nil,                                // 211: syncagent.v1.HostReport.EverRegisteredEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 212: syncagent.v1.ErasureAnswer.Obstacle
+	(*TrialStops_Service)(nil),         // 213: syncagent.v1.TrialStops.Service
+	(*HeldFiles_Service)(nil),          // 214: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 215: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 216: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 217: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	213, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	213, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	213, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	214, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	215, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	215, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	215, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	216, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	19,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	20,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	21,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -18425,7 +18475,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	206, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
 	207, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
 	208, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	214, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	216, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	33,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -18435,7 +18485,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	34,  // 24: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
 	36,  // 25: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 26: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	214, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	216, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	33,  // 28: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	130, // 29: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	43,  // 30: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
@@ -18456,11 +18506,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	58,  // 45: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	64,  // 46: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
 	112, // 47: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	213, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	215, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	58,  // 49: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	213, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	215, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	34,  // 51: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
-	213, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
+	215, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
 	67,  // 53: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	34,  // 54: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
 	34,  // 55: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
@@ -18469,15 +18519,15 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	65,  // 58: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 59: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	78,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	214, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	213, // 62: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	216, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	215, // 62: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	94,  // 63: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	97,  // 64: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	95,  // 65: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	96,  // 66: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	102, // 67: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	97,  // 68: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	213, // 69: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	215, // 69: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	111, // 70: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	110, // 71: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	106, // 72: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -18489,253 +18539,255 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	110, // 78: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	18,  // 79: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	18,  // 80: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	113, // 81: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
-	112, // 82: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	214, // 83: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	213, // 84: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	124, // 85: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	18,  // 86: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	128, // 87: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 88: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 89: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	19,  // 90: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	44,  // 91: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	130, // 92: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	18,  // 93: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	214, // 94: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	135, // 95: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 96: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	136, // 97: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 98: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	213, // 99: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	64,  // 100: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	204, // 101: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	176, // 102: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	175, // 103: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	138, // 104: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	209, // 105: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	173, // 106: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	137, // 107: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	43,  // 108: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	34,  // 109: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
-	213, // 110: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	141, // 111: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
-	142, // 112: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
-	144, // 113: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
-	146, // 114: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
-	148, // 115: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
-	174, // 116: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 117: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	149, // 118: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
-	151, // 119: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
-	152, // 120: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
-	153, // 121: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
-	154, // 122: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
-	13,  // 123: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
-	176, // 124: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
-	143, // 125: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
-	145, // 126: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
-	147, // 127: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
-	35,  // 128: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
-	175, // 129: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
-	173, // 130: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
-	150, // 131: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
-	192, // 132: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
-	156, // 133: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	192, // 134: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
-	176, // 135: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
-	14,  // 136: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
-	192, // 137: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	35,  // 138: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 139: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
-	37,  // 140: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	43,  // 141: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
-	192, // 142: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
-	192, // 143: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	174, // 144: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 145: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	156, // 146: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	192, // 147: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	158, // 148: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	159, // 149: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	177, // 150: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	34,  // 151: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
-	160, // 152: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	163, // 153: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	18,  // 154: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	172, // 155: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	170, // 156: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	171, // 157: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	210, // 158: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	15,  // 159: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	177, // 160: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	192, // 161: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	160, // 162: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	157, // 163: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	37,  // 164: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	35,  // 165: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 166: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
-	66,  // 167: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	68,  // 168: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	201, // 169: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	199, // 170: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	192, // 171: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	192, // 172: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	184, // 173: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	192, // 174: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	181, // 175: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	180, // 176: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	179, // 177: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	211, // 178: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	212, // 179: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	183, // 180: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	67,  // 181: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	67,  // 182: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	192, // 183: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	192, // 184: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	182, // 185: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	191, // 186: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	188, // 187: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	185, // 188: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	16,  // 189: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	186, // 190: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	192, // 191: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	34,  // 192: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
-	190, // 193: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	190, // 194: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	190, // 195: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	192, // 196: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	34,  // 197: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
-	200, // 198: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	195, // 199: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	193, // 200: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	192, // 201: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	191, // 202: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	189, // 203: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	193, // 204: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	192, // 205: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	187, // 206: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	75,  // 207: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	196, // 208: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	192, // 209: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	78,  // 210: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	76,  // 211: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	125, // 212: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	198, // 213: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	197, // 214: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	67,  // 215: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	67,  // 216: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	34,  // 217: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
-	204, // 218: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	213, // 219: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	18,  // 220: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	213, // 221: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	213, // 222: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	215, // 223: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	17,  // 224: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	19,  // 225: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	46,  // 226: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	48,  // 227: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	51,  // 228: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	20,  // 229: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	22,  // 230: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	53,  // 231: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	27,  // 232: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	31,  // 233: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	40,  // 234: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	41,  // 235: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	44,  // 236: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	129, // 237: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	131, // 238: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	38,  // 239: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	29,  // 240: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	56,  // 241: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	69,  // 242: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	71,  // 243: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	73,  // 244: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	80,  // 245: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	84,  // 246: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	77,  // 247: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	126, // 248: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	86,  // 249: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	88,  // 250: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	90,  // 251: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	75,  // 252: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	178, // 253: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	24,  // 254: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	59,  // 255: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	61,  // 256: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	133, // 257: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	202, // 258: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	114, // 259: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	116, // 260: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	118, // 261: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	120, // 262: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	121, // 263: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	82,  // 264: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	92,  // 265: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	98,  // 266: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	100, // 267: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	103, // 268: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	122, // 269: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	161, // 270: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	164, // 271: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	166, // 272: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	168, // 273: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	23,  // 274: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	47,  // 275: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	50,  // 276: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	52,  // 277: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	23,  // 278: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	23,  // 279: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	54,  // 280: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	28,  // 281: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	32,  // 282: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	23,  // 283: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	42,  // 284: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	23,  // 285: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	23,  // 286: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	132, // 287: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	39,  // 288: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	30,  // 289: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	57,  // 290: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	70,  // 291: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	72,  // 292: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	74,  // 293: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	81,  // 294: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	85,  // 295: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	79,  // 296: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	127, // 297: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	87,  // 298: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	89,  // 299: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	91,  // 300: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	76,  // 301: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	194, // 302: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	25,  // 303: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	60,  // 304: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	62,  // 305: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	134, // 306: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	203, // 307: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	115, // 308: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	117, // 309: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	119, // 310: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	115, // 311: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	115, // 312: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	83,  // 313: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	93,  // 314: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	99,  // 315: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	101, // 316: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	104, // 317: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	123, // 318: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	162, // 319: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	165, // 320: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	167, // 321: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	169, // 322: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	274, // [274:323] is the sub-list for method output_type
-	225, // [225:274] is the sub-list for method input_type
-	224, // [224:225] is the sub-list for extension type_name
-	223, // [223:224] is the sub-list for extension extendee
-	0,   // [0:223] is the sub-list for field type_name
+	209, // 81: syncagent.v1.Registration.deletes:type_name -> syncagent.v1.Registration.DeletesEntry
+	113, // 82: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	112, // 83: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	216, // 84: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	215, // 85: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	124, // 86: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	18,  // 87: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	128, // 88: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 89: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 90: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	19,  // 91: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	44,  // 92: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	130, // 93: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	18,  // 94: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	216, // 95: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	135, // 96: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 97: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	136, // 98: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 99: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	215, // 100: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	64,  // 101: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	204, // 102: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	176, // 103: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	175, // 104: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	138, // 105: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	210, // 106: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	173, // 107: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	137, // 108: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	43,  // 109: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	211, // 110: syncagent.v1.HostReport.ever_registered:type_name -> syncagent.v1.HostReport.EverRegisteredEntry
+	34,  // 111: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
+	215, // 112: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	141, // 113: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
+	142, // 114: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
+	144, // 115: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
+	146, // 116: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
+	148, // 117: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
+	174, // 118: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 119: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	149, // 120: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
+	151, // 121: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
+	152, // 122: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
+	153, // 123: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
+	154, // 124: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
+	13,  // 125: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
+	176, // 126: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
+	143, // 127: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
+	145, // 128: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
+	147, // 129: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
+	35,  // 130: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
+	175, // 131: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
+	173, // 132: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
+	150, // 133: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
+	192, // 134: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
+	156, // 135: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	192, // 136: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
+	176, // 137: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
+	14,  // 138: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
+	192, // 139: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	35,  // 140: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 141: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
+	37,  // 142: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	43,  // 143: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
+	192, // 144: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
+	192, // 145: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	174, // 146: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 147: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	156, // 148: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	192, // 149: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	158, // 150: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	159, // 151: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	177, // 152: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	34,  // 153: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
+	160, // 154: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	163, // 155: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	18,  // 156: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	172, // 157: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	170, // 158: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	171, // 159: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	212, // 160: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	15,  // 161: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	177, // 162: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	192, // 163: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	160, // 164: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	157, // 165: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	37,  // 166: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	35,  // 167: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 168: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
+	66,  // 169: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	68,  // 170: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	201, // 171: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	199, // 172: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	192, // 173: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	192, // 174: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	184, // 175: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	192, // 176: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	181, // 177: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	180, // 178: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	179, // 179: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	213, // 180: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	214, // 181: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	183, // 182: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	67,  // 183: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	67,  // 184: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	192, // 185: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	192, // 186: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	182, // 187: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	191, // 188: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	188, // 189: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	185, // 190: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	16,  // 191: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	186, // 192: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	192, // 193: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	34,  // 194: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
+	190, // 195: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	190, // 196: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	190, // 197: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	192, // 198: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	34,  // 199: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
+	200, // 200: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	195, // 201: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	193, // 202: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	192, // 203: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	191, // 204: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	189, // 205: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	193, // 206: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	192, // 207: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	187, // 208: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	75,  // 209: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	196, // 210: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	192, // 211: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	78,  // 212: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	76,  // 213: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	125, // 214: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	198, // 215: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	197, // 216: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	67,  // 217: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	67,  // 218: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	34,  // 219: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
+	204, // 220: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	215, // 221: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	18,  // 222: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	215, // 223: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	215, // 224: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	217, // 225: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	17,  // 226: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	19,  // 227: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	46,  // 228: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	48,  // 229: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	51,  // 230: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	20,  // 231: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	22,  // 232: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	53,  // 233: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	27,  // 234: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	31,  // 235: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	40,  // 236: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	41,  // 237: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	44,  // 238: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	129, // 239: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	131, // 240: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	38,  // 241: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	29,  // 242: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	56,  // 243: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	69,  // 244: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	71,  // 245: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	73,  // 246: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	80,  // 247: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	84,  // 248: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	77,  // 249: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	126, // 250: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	86,  // 251: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	88,  // 252: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	90,  // 253: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	75,  // 254: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	178, // 255: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	24,  // 256: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	59,  // 257: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	61,  // 258: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	133, // 259: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	202, // 260: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	114, // 261: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	116, // 262: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	118, // 263: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	120, // 264: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	121, // 265: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	82,  // 266: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	92,  // 267: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	98,  // 268: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	100, // 269: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	103, // 270: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	122, // 271: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	161, // 272: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	164, // 273: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	166, // 274: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	168, // 275: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	23,  // 276: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	47,  // 277: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	50,  // 278: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	52,  // 279: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	23,  // 280: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	23,  // 281: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	54,  // 282: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	28,  // 283: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	32,  // 284: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	23,  // 285: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	42,  // 286: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	23,  // 287: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	23,  // 288: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	132, // 289: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	39,  // 290: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	30,  // 291: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	57,  // 292: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	70,  // 293: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	72,  // 294: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	74,  // 295: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	81,  // 296: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	85,  // 297: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	79,  // 298: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	127, // 299: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	87,  // 300: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	89,  // 301: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	91,  // 302: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	76,  // 303: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	194, // 304: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	25,  // 305: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	60,  // 306: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	62,  // 307: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	134, // 308: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	203, // 309: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	115, // 310: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	117, // 311: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	119, // 312: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	115, // 313: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	115, // 314: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	83,  // 315: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	93,  // 316: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	99,  // 317: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	101, // 318: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	104, // 319: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	123, // 320: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	162, // 321: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	165, // 322: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	167, // 323: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	169, // 324: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	276, // [276:325] is the sub-list for method output_type
+	227, // [227:276] is the sub-list for method input_type
+	226, // [226:227] is the sub-list for extension type_name
+	225, // [225:226] is the sub-list for extension extendee
+	0,   // [0:225] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -18793,7 +18845,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   196,
+			NumMessages:   198,
 			NumExtensions: 1,
 			NumServices:   11,
 		},

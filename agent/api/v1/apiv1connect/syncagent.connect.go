@@ -1449,7 +1449,8 @@ type RegistrationsClient interface {
 	Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error)
 	// Beat reports the probe of one of those that has a TTL. The agent renews the value if it has passed. It is for the same callers.
 	Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error)
-	// AwaitResume returns when the pause of one of those has ended since its last Beat, or when the time is over. It is for the same callers.
+	// AwaitResume returns when the probe of one of those is due early, because its pause has ended or its value has changed, or when the time
+	// is over. It is for the same callers.
 	AwaitResume(context.Context, *connect.Request[v1.AwaitResumeRequest]) (*connect.Response[v1.AwaitResumeResponse], error)
 	// Pause deletes the values of registrations, and keeps them away until Resume.
 	Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error)
@@ -1541,7 +1542,8 @@ type RegistrationsHandler interface {
 	Declare(context.Context, *connect.Request[v1.DeclareRequest]) (*connect.Response[v1.RegistrationsResponse], error)
 	// Beat reports the probe of one of those that has a TTL. The agent renews the value if it has passed. It is for the same callers.
 	Beat(context.Context, *connect.Request[v1.BeatRequest]) (*connect.Response[v1.BeatResponse], error)
-	// AwaitResume returns when the pause of one of those has ended since its last Beat, or when the time is over. It is for the same callers.
+	// AwaitResume returns when the probe of one of those is due early, because its pause has ended or its value has changed, or when the time
+	// is over. It is for the same callers.
 	AwaitResume(context.Context, *connect.Request[v1.AwaitResumeRequest]) (*connect.Response[v1.AwaitResumeResponse], error)
 	// Pause deletes the values of registrations, and keeps them away until Resume.
 	Pause(context.Context, *connect.Request[v1.PauseRequest]) (*connect.Response[v1.RegistrationsResponse], error)

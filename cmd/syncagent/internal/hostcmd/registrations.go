@@ -13,6 +13,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/sys/pause"
 )
 
@@ -34,22 +35,28 @@ func Registrations() *cobra.Command {
 // RegistrationsPause returns the command `syncagent registrations pause`.
 func RegistrationsPause(env *cli.Env) *cobra.Command {
 	var shutdown bool
+	var wait writer.Options
 	cmd := &cobra.Command{
 		Use:         "pause [NAME...]",
 		Short:       "Delete the values of registrations until they are resumed; default: all",
 		Example:     `  syncagent registrations pause web`,
 		Annotations: cli.Manual(drainManual),
 		RunE: cli.Run(env, func(ctx context.Context, env *cli.Env, names []string) error {
-			return runPause(ctx, env, &apiv1.PauseRequest{Names: names, Shutdown: shutdown})
+			return runPause(ctx, env, &apiv1.PauseRequest{Names: names, Shutdown: shutdown}, wait)
 		}),
 	}
 	cmd.Flags().BoolVar(&shutdown, "shutdown", false, "pause all that have a TTL, and only until the agent starts again")
+	wait.AddWaitFlags(env, cmd)
 	return cmd
 }
 
-func runPause(ctx context.Context, env *cli.Env, request *apiv1.PauseRequest) error {
+func runPause(ctx context.Context, env *cli.Env, request *apiv1.PauseRequest, wait writer.Options) error {
 	if request.GetShutdown() && len(request.GetNames()) > 0 {
 		return cli.Usagef("--shutdown takes no NAME")
+	}
+	w, err := writer.New(ctx, env, wait)
+	if err != nil {
+		return err
 	}
 	r, err := cli.Ask(ctx, env, env.Agent().Registrations.Pause, request)
 	if err != nil {
@@ -62,7 +69,17 @@ func runPause(ctx context.Context, env *cli.Env, request *apiv1.PauseRequest) er
 			}
 		}
 	})
-	return nil
+	deleted := false
+	for _, one := range named(r, request.GetNames()) {
+		for path, version := range one.GetDeletes() {
+			w.ExpectOwn(path, version)
+			deleted = true
+		}
+	}
+	if !deleted {
+		return nil
+	}
+	return w.Await(ctx)
 }
 
 // RegistrationsResume returns the command `syncagent registrations resume`.
@@ -89,11 +106,15 @@ func runResume(ctx context.Context, env *cli.Env, names []string) error {
 			return err
 		}
 		resumed := named(r, names)
-		absent := slices.IndexFunc(resumed, func(one *apiv1.Registration) bool { return !one.GetRegistered() })
+		absent := slices.IndexFunc(resumed, func(one *apiv1.Registration) bool { return !isSettled(one) })
 		if absent < 0 {
 			env.Show(cli.MessageJSON(r), func() {
 				for _, one := range resumed {
-					env.Note("%s is registered at %s", one.GetName(), one.GetPath())
+					if one.GetOtherRole() {
+						env.Note("%s is resumed, and this host does not have its role", one.GetName())
+					} else {
+						env.Note("%s is registered at %s", one.GetName(), one.GetPath())
+					}
 				}
 			})
 			return nil
@@ -107,6 +128,11 @@ func runResume(ctx context.Context, env *cli.Env, names []string) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// isSettled reports whether a resumed registration is in the lists, or is not meant to be.
+func isSettled(r *apiv1.Registration) bool {
+	return r.GetError() == "" && (r.GetRegistered() || r.GetOtherRole())
 }
 
 // named returns the registrations with these names; all if there is no name.

@@ -101,6 +101,9 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 			return nil, err
 		}
 	}
+	if err := c.checkHostsV010(ctx, env); err != nil {
+		return nil, err
+	}
 	changes := c.warn(ctx, env, Run{})
 	if o.dryRun {
 		for _, rule := range c.rules {
@@ -114,7 +117,7 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if c.before.newest != nil {
 		serial = max(serial, c.before.newest.Serial+1)
 	}
-	r := &release{groups: c.groups, rules: c.rules, templates: c.templates()}
+	r := &release{groups: c.groups, rules: c.rules, templates: c.templates(), registrations: c.expectedRegistrations()}
 	r.Text = edition.Text{Network: c.policy.Network, Serial: serial, Body: c.written.text}
 	r.Edition, r.Applied = c.written.editionAs(serial, c.running.newest), edition.LastApplied(c.before.texts()...)
 	if o.planned != nil || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository

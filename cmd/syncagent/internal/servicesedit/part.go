@@ -79,6 +79,9 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 		if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 			return nil, err
 		}
+		if err := c.checkHostsV010(ctx, env); err != nil {
+			return nil, err
+		}
 	}
 	p.Rules, p.Outdated = c.rules, c.refuseOutdated()
 	quiet := env.Aside(env.Stderr)
@@ -304,6 +307,9 @@ func (p *Plan) Sent() (version string, paths int) { return p.sent.version, len(p
 // found in the store.
 func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) error {
 	if err := p.awaitFile(ctx, env, write); err != nil {
+		return err
+	}
+	if err := p.compared.expectedRegistrations().await(ctx, env); err != nil {
 		return err
 	}
 	return p.awaitTemplates(ctx, env)

@@ -25,7 +25,8 @@ type release struct {
 	rules    []string          // that the policy needs first
 	replaces map[string]string // the versions that the copies must still have, by path; nil: it replaces any file
 
-	templates templates
+	templates     templates
+	registrations registrations
 }
 
 func (o Options) writer(ctx context.Context, env *cli.Env) (*writer.Writer, error) {
@@ -57,6 +58,7 @@ func publish(ctx context.Context, env *cli.Env, o Options, r *release) (sent del
 	if r.same != nil && r.same.Admin == record.KeyOf(admin.Key) && r.replaces != nil {
 		opened := openedFile{Signed: *r.same, groups: r.groups, versions: r.replaces}
 		sent = opened.expectedBy(w)
+		sent.registrations = r.registrations
 		showPublished(env, sent, r.groups, "the services file is unchanged: nothing to publish")
 		return sent, nil
 	}
@@ -80,7 +82,7 @@ func publish(ctx context.Context, env *cli.Env, o Options, r *release) (sent del
 	if err != nil {
 		return sent, err
 	}
-	sent = delivery{writer: w, file: signed, paths: paths, version: written.GetVersion(), templates: r.templates}
+	sent = delivery{writer: w, file: signed, paths: paths, version: written.GetVersion(), templates: r.templates, registrations: r.registrations}
 	showPublished(env, sent, r.groups, fmt.Sprintf("published the services of %s, with serial %d", strings.Join(r.groups, ", "), r.Serial))
 	return sent, nil
 }

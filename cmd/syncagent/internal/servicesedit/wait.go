@@ -28,12 +28,16 @@ type delivery struct {
 	version string   // of the write
 	found   bool     // the run has no change of the services, so it does not count their hosts
 
-	templates templates
+	templates     templates
+	registrations registrations
 }
 
 // await returns when the hosts of --wait run the file, and says which of its templates wait for values.
 func (d delivery) await(ctx context.Context, env *cli.Env) error {
 	if err := d.awaitFile(ctx, env); err != nil || len(d.paths) == 0 || !d.writer.Waits() {
+		return err
+	}
+	if err := d.registrations.await(ctx, env); err != nil {
 		return err
 	}
 	return d.templates.warnOfWaiting(ctx, env)

@@ -107,6 +107,8 @@ func registrationLine(r *apiv1.Registration) string {
 		state = "failing"
 	case r.GetRegistered():
 		state = "ok"
+	case r.GetOtherRole():
+		state = "not registered: this host does not have the role"
 	}
 	return visible(r.GetName() + " -> " + r.GetPath() + ": " + state)
 }

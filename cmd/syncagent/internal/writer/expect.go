@@ -99,6 +99,14 @@ func (w *Writer) Expect(path, version string) {
 	}
 }
 
+// ExpectOwn makes Await wait for a version of one path that the agent has written for this command.
+func (w *Writer) ExpectOwn(path, version string) {
+	if w.Waits() {
+		w.own.addWrite(pathVersion{version: version}.write(), batch.PutOps(&apiv1.PutRequest{Path: path}))
+		w.widenScope(path)
+	}
+}
+
 // ExpectDeleted is Expect for a delete. It comes after all calls of Expect.
 func (w *Writer) ExpectDeleted(path, version string) {
 	before := w.unchanged.lines.Count

@@ -1,0 +1,160 @@
+package registration
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/crdtstore"
+	"syncagent/internal/record"
+	"syncagent/sync/spec"
+)
+
+// testHost is a Registry with one heartbeat and a real store. The test takes the place of Run and of the probes.
+type testHost struct {
+	*Registry
+	t      *testing.T
+	key    ed25519.PrivateKey
+	serial int
+	peers  []Peer
+	alarms map[string]string
+	judged bool // JudgeClock was called
+}
+
+var (
+	testNetwork = record.NetworkID{1}
+	reader      = record.KeyOf(ed25519.NewKeyFromSeed([]byte(strings.Repeat("r", ed25519.SeedSize))))
+)
+
+func newTestHost(t *testing.T, e spec.Registration) *testHost {
+	h := &testHost{t: t, key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), peers: []Peer{{Key: reader, Name: "reader"}}}
+	self, log := record.KeyOf(h.key), slog.New(slog.DiscardHandler)
+	store, err := crdtstore.Open(crdtstore.Options{Dir: t.TempDir(), Network: testNetwork, Key: h.key, Admins: []record.PublicKey{self}, Log: log})
+	h.must(err)
+	ended := make(chan error, 1)
+	go func() { ended <- store.Run(t.Context()) }()
+	t.Cleanup(func() {
+		<-ended
+		h.must(store.Close())
+	})
+	e.Name, e.TTL = "web", spec.Duration(time.Minute)
+	h.Registry = New([]spec.Registration{e}, Options{
+		Store: store, Self: self, Dir: t.TempDir(), Log: log, Alarm: func(byPath map[string]string) { h.alarms = maps.Clone(byPath) },
+		Peers: func() []Peer { return h.peers }, JudgeClock: func(time.Time) { h.judged = true },
+	})
+	h.rename("a")
+	return h
+}
+
+func (h *testHost) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *testHost) rename(name string) {
+	h.serial++
+	text := fmt.Appendf(nil, "syncagent-policy 1\nnetwork %s\nserial %d\nidentity %s %s\nidentity reader %s\n* peer\n* / rw\n", testNetwork, h.serial, name, h.o.Self, reader)
+	h.must(h.o.Store.SetPolicy(h.t.Context(), acl.Sign(text, testNetwork, h.key)))
+	h.look()
+}
+
+func (h *testHost) look() { h.must(h.settle(h.t.Context())) }
+
+func (h *testHost) probed(failure string) {
+	h.Beat(h.t.Context(), "web", failure, false)
+	h.look()
+}
+
+// want compares the value at a path. An empty text means none.
+func (h *testHost) want(path, text string) {
+	h.t.Helper()
+	item, _, err := h.stored(path)
+	h.must(err)
+	got := ""
+	if item != nil {
+		got = string(item.Value)
+	}
+	if got != text {
+		h.t.Errorf("%s has %q, want %q", path, got, text)
+	}
+}
+
+func TestHeartbeatFollowsANewName(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "{self}"})
+	h.probed("")
+	h.rename("b")
+	h.want("/web/a", "")
+	h.want("/web/b", "b")
+}
+
+func TestHeartbeatKeepsItsPathUntilANewAddressPassesTheProbe(t *testing.T) {
+	isolate(t, "a 10.1.0.5/24 dev e0")
+	h := newTestHost(t, spec.Registration{Path: "/web/{address}", Text: "up", Network: "10.1.0.0/24"})
+	h.probed("")
+	h.must(exec.Command("sh", "-ec", "ip address flush dev e0; ip address add 10.1.0.6/24 dev e0").Run())
+	h.look()
+	if !h.AwaitResume(t.Context(), "web", 0, false) {
+		t.Error("the probe is not due")
+	}
+	h.probed("not yet")
+	h.want("/web/10.1.0.5", "up")
+	h.want("/web/10.1.0.6", "")
+	if h.AwaitResume(t.Context(), "web", 0, false) {
+		t.Error("the probe is due again")
+	}
+	h.probed("")
+	h.want("/web/10.1.0.5", "")
+	h.want("/web/10.1.0.6", "up")
+}
+
+func TestFailingProbeRaisesAnAlarmUnlessItSelectsARole(t *testing.T) {
+	for role, stays := range map[bool]string{false: "up", true: ""} {
+		h := newTestHost(t, spec.Registration{Path: "/db/{self}", Text: "up", ProbeSelectsRole: role})
+		h.probed("")
+		h.probed("down")
+		h.want("/db/a", stays)
+		if alarmed := len(h.alarms) > 0; alarmed == role {
+			t.Errorf("role=%t: got the alarms %v", role, h.alarms)
+		}
+		h.probed("")
+		h.want("/db/a", "up")
+	}
+}
+
+func TestSkewThatIsTooLargeForTheTTLRaisesAnAlarm(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	h.probed("")
+	for _, c := range []struct {
+		peer Peer
+		want string
+	}{
+		{Peer{reader, "reader", 45 * time.Second}, "the clock of reader is ahead"},
+		{Peer{reader, "reader", -70 * time.Second}, "the clock of reader is behind"},
+		{Peer{reader, "reader", 20 * time.Second}, ""},
+		{Peer{record.PublicKey{9}, "stranger", time.Hour}, ""},
+	} {
+		h.peers = []Peer{c.peer}
+		h.look()
+		if got := h.alarms["/web/a"]; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s, %s: got the alarm %q, want %q", c.peer.Name, c.peer.Skew, got, c.want)
+		}
+	}
+}
+
+func TestClockIsJudgedBeforeARenewalThatNoPeerAgreesWith(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	h.started = h.started.Add(-firstPeerWait)
+	h.peers[0].Skew = -time.Hour
+	h.probed("")
+	if !h.judged {
+		t.Error("the clock was not judged")
+	}
+}

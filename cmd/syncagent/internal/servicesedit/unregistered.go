@@ -1,0 +1,106 @@
+package servicesedit
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/services"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/alarmcode"
+	"syncagent/internal/sys/pause"
+	"syncagent/sync/spec"
+)
+
+// A host accepts a new registration although its probe fails, since the host may only be sick or have another role. So a typo shows only
+// in that no host registers. The hosts report what they have ever written, because the caller need not be able to read the values.
+
+// registerWait is how long the first host may take to register after it runs the file.
+const registerWait = 10 * time.Second
+
+// registrations has the names of the registrations of which --wait expects a value, by the peer ID of each host that has them.
+type registrations map[string][]string
+
+// expectedRegistrations returns those that the file adds or changes. If it is published already, the command is a repetition, and
+// expects all. An unrelated change does not fail for a service that has no host yet.
+func (c *comparison) expectedRegistrations() registrations {
+	all, old, next := registrations{}, signedRoles{}, rolesOf(&c.file)
+	repeats := c.isPublished()
+	for _, h := range services.HostsOf(c.policy) {
+		if c.running.apart[h.Key.String()] {
+			continue
+		}
+		before := old.of(c.running.on(h), h).registrations
+		for _, r := range next.of(h).registrations {
+			unchanged := func(other spec.Registration) bool {
+				return other.Title() == r.Title() && len(spec.Diff(&other, &r)) == 0
+			}
+			if repeats || !slices.ContainsFunc(before, unchanged) {
+				all[h.Key.String()] = append(all[h.Key.String()], r.Title())
+			}
+		}
+	}
+	return all
+}
+
+// await follows the wait for the file. It fails if no host has ever written one of the registrations.
+func (r registrations) await(ctx context.Context, env *cli.Env) error {
+	if len(r) == 0 {
+		return nil
+	}
+	for end := time.Now().Add(min(env.Patience(registerWait), registerWait)); ; {
+		fleet, err := cli.Ask(ctx, env, env.Agent().Fleet.Hosts, &apiv1.HostsRequest{})
+		if err != nil {
+			return err
+		}
+		lacking := r.lacking(fleet.GetHosts())
+		if len(lacking) == 0 {
+			return nil
+		}
+		if time.Now().After(end) {
+			return api.Errorf(api.CodeReplicas, "%s", cli.Listed("the hosts run the file, but none of them has registered", lacking)).
+				WithHint("the hosts keep trying; `syncagent status` there shows why, and `journalctl -u syncagent-services` the output of the probe")
+		}
+		if !pause.For(ctx, templatePoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// lacking describes the registrations that some host has never written, unless another one has.
+func (r registrations) lacking(hosts []*apiv1.Host) (lines []string) {
+	never, written := map[string]string{}, map[string]bool{}
+	for _, h := range hosts {
+		report := h.GetReport()
+		for _, name := range r[h.GetPeerId()] {
+			ever, hasEntry := report.GetEverRegistered()[api.RegistrationID(name)]
+			switch {
+			case ever, isV010(report): // 0.10.0 refuses a file with a new probe that fails
+				written[name] = true
+			case hasEntry:
+				never[name] = cmp.Or(never[name], faultOf(name, h))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(never)) {
+		if !written[name] {
+			lines = append(lines, cmp.Or(never[name], "registration "+name))
+		}
+	}
+	return lines
+}
+
+// faultOf returns the alarm of a host about a registration, or "" if it has none that the caller may see.
+func faultOf(name string, h *apiv1.Host) string {
+	for _, a := range h.GetReport().GetAlarms() {
+		if a.GetCode() == alarmcode.RegistrationFailing && strings.HasPrefix(a.GetMessage(), "registration "+name+": ") {
+			return a.GetMessage() + " (on " + h.GetName() + ")"
+		}
+	}
+	return ""
+}
