@@ -117,7 +117,7 @@ var bugs = []bug{
 		}`},
 	}},
 	{"hlc-only", simulated(500), []edit{{`if now == old`, `SAME || BUG && now.Version.HLC == old.Version.HLC`}}},
-	{"show-early", simulated(300), []edit{{`v.HLC.Milli() <= r.Now+DueAhead.Milliseconds()`, orBug}}},
+	{"show-early", simulated(300), []edit{{`v.HLC.Milli() <= max(r.Now, r.Peak)+DueAhead.Milliseconds()`, orBug}}},
 	{"show-lacking", simulated(100), []edit{{`s.Lacking && s.Over(r.Now)`, `SAME || s.Lacking && BUG`}}},
 	{"show-unready", simulated(100), []edit{{`t.loop.unready.Get(id) == nil`, orBug}}},
 	{"forget-wants", simulated(300), []edit{{`return s.loop.Wants.Entries(`, `if BUG { return nil }; SAME`}}},

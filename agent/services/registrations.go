@@ -170,11 +170,11 @@ func dryRun(ctx context.Context, env *Env, r *spec.Registration) (*apiv1.Registr
 	return cmp.Or(answer.GetRegistrations()...), nil
 }
 
-// judgeFault returns the refusal for an entry that cannot be written, unless the old one has the same fault.
+// judgeFault returns the refusal for an entry that cannot be written, unless the old one cannot be written either.
 func (u *untriedRegistration) judgeFault(ctx context.Context, env *Env, fault string) error {
 	if u.old != nil {
 		before, err := dryRun(ctx, env, u.old)
-		if err != nil || before.GetError() == fault {
+		if err != nil || before.GetError() != "" {
 			return err
 		}
 	}

@@ -1,11 +1,9 @@
 package servicesedit
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"syncagent/agent/api"
@@ -72,9 +70,9 @@ func (r registrations) await(ctx context.Context, env *cli.Env) error {
 	}
 }
 
-// lacking describes the registrations that some host has never written, unless another one has.
+// lacking names the registrations that some host has never written, unless another one has. The alarms of one such host follow.
 func (r registrations) lacking(hosts []*apiv1.Host) (lines []string) {
-	never, written := map[string]string{}, map[string]bool{}
+	faults, written := map[string][]string{}, map[string]bool{}
 	for _, h := range hosts {
 		report := h.GetReport()
 		for _, name := range r[h.GetPeerId()] {
@@ -82,25 +80,28 @@ func (r registrations) lacking(hosts []*apiv1.Host) (lines []string) {
 			switch {
 			case ever, isV010(report): // 0.10.0 refuses a file with a new probe that fails
 				written[name] = true
-			case hasEntry:
-				never[name] = cmp.Or(never[name], faultOf(name, h))
+			case hasEntry && len(faults[name]) == 0:
+				faults[name] = registrationAlarms(h)
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(never)) {
+	var alarms []string
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
 		if !written[name] {
-			lines = append(lines, cmp.Or(never[name], "registration "+name))
+			lines = append(lines, "registration "+name)
+			alarms = append(alarms, faults[name]...)
+		}
+	}
+	slices.Sort(alarms)
+	return append(lines, slices.Compact(alarms)...)
+}
+
+// registrationAlarms returns those of a host that the caller may see.
+func registrationAlarms(h *apiv1.Host) (lines []string) {
+	for _, a := range h.GetReport().GetAlarms() {
+		if a.GetCode() == alarmcode.RegistrationFailing && a.GetMessage() != "" {
+			lines = append(lines, "on "+h.GetName()+": "+a.GetMessage())
 		}
 	}
 	return lines
-}
-
-// faultOf returns the alarm of a host about a registration, or "" if it has none that the caller may see.
-func faultOf(name string, h *apiv1.Host) string {
-	for _, a := range h.GetReport().GetAlarms() {
-		if a.GetCode() == alarmcode.RegistrationFailing && strings.HasPrefix(a.GetMessage(), "registration "+name+": ") {
-			return a.GetMessage() + " (on " + h.GetName() + ")"
-		}
-	}
-	return ""
 }

@@ -22,7 +22,7 @@ func TestOneHostThatRegistersIsEnough(t *testing.T) {
 		"it has registered":      {web(true), ""},
 		"it runs 0.10.0":         {&apiv1.HostReport{Revision: 1}, ""},
 		"it has not":             {web(false), "registration web"},
-		"it says why":            {sick, "registration web: its probe fails (on b)"},
+		"it says why":            {sick, "registration web\non b: registration web: its probe fails"},
 		"it lacks the entry yet": {&apiv1.HostReport{Revision: 2}, "registration web"},
 		"it does not answer":     {nil, "registration web"},
 	} {
