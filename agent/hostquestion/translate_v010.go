@@ -26,7 +26,9 @@ func waveQuestionOf(question *apiv1.HostQuestion) *apiv1.WaveQuestion {
 		}
 	case *apiv1.HostQuestion_Fill:
 		q := one.Fill
-		return &apiv1.WaveQuestion{Waves: q.GetWaves(), Tests: q.GetTests(), Prefixes: q.GetPrefixes(), UsesOf: q.GetUsesOf()}
+		return &apiv1.WaveQuestion{ // 0.10.0 ignores a change beside prefixes
+			Waves: q.GetWaves(), Tests: q.GetTests(), Prefixes: q.GetPrefixes(), UsesOf: q.GetUsesOf(), Change: q.GetRecent(),
+		}
 	case *apiv1.HostQuestion_Activity:
 		return &apiv1.WaveQuestion{Why: one.Activity.GetPaths()}
 	case *apiv1.HostQuestion_Uses:
@@ -77,7 +79,7 @@ func questionIn(old *apiv1.WaveQuestion) *apiv1.HostQuestion {
 		q.Question = &apiv1.HostQuestion_Activity{Activity: &apiv1.ActivityQuestion{Paths: old.GetWhy()}}
 	case len(old.GetPrefixes()) > 0:
 		q.Question = &apiv1.HostQuestion_Fill{Fill: &apiv1.FillQuestion{
-			Waves: old.GetWaves(), Tests: old.GetTests(), Prefixes: old.GetPrefixes(), UsesOf: old.GetUsesOf(),
+			Waves: old.GetWaves(), Tests: old.GetTests(), Prefixes: old.GetPrefixes(), UsesOf: old.GetUsesOf(), Recent: old.GetChange(),
 		}}
 	case old.GetStopped() || old.GetWorks():
 		q.Question = &apiv1.HostQuestion_Refusal{Refusal: &apiv1.RefusalNotice{

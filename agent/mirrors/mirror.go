@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
@@ -213,6 +214,9 @@ func build(mc *config.MirrorConfig, s Setup, kind string) (*Mirror, mirror.Optio
 	}
 	if lock != nil {
 		o.MayRun, commands.MayRun = lock.MayRun, func() bool { return one.MayRun() }
+	}
+	commands.AskParts = func(ctx context.Context, paths []string, began time.Time) trigger.Parts {
+		return one.askParts(ctx, paths, began)
 	}
 	o.Triggers, o.OnConfirmed = trigger.New(commands), s.OnConfirmed
 	one = &Mirror{

@@ -277,11 +277,10 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 // takeBackIfStopped takes back a change whose check in place the end of ctx has interrupted. The next session would do that too, but a
 // service that is removed has none, and an application may start before it.
 func (a *applier) takeBackIfStopped(ctx context.Context) error {
-	now := a.j.Summary()
-	if ctx.Err() == nil || len(now.Undo) == 0 || now.UndoLive {
+	if ctx.Err() == nil || !awaitsTakeBack(a.j) {
 		return nil
 	}
-	return a.restorer.takeBack(now.Undo)
+	return a.restorer.takeBack(a.j.Summary().Undo)
 }
 
 // swap makes the change visible as a new generation.
@@ -303,12 +302,15 @@ func (a *applier) endMove(ctx context.Context, p plan.Plan) error {
 	if len(now.Undo) == 0 || now.UndoLive {
 		return nil
 	}
+	passed := true
 	if a.checker.inPlace() {
-		if err := a.checker.checkPlaced(ctx, p); err != nil {
+		var err error
+		passed, err = a.checker.checkPlaced(ctx, p)
+		if err != nil {
 			return err
 		}
 	}
-	if !a.stepper.Refused() {
+	if passed {
 		return a.ledger.announce(journal.Record{Live: true}, nil)
 	}
 	if err := a.restorer.takeBack(now.Undo); err != nil {

@@ -57,7 +57,7 @@ func TestCheckSeesARefusedChangeOnce(t *testing.T) {
 	b := checkedBench(t, "cat a >> ../runs && grep -q 1 a")
 	b.src.write(put("/p/a", "2"))
 	err := b.once()
-	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "2" {
+	if runs, _ := os.ReadFile(b.path("../runs")); err == nil || string(runs) != "21" { // the live file passes, so the change is no repair
 		t.Errorf("%q, %v", runs, err)
 	}
 }

@@ -37,9 +37,18 @@ func (c *checker) nameOf(r journal.Refusal) string {
 	return c.o.digestCheck() + " " + cmp.Or(r.Change, r.State)
 }
 
-// tookBack is called when the files are back after a refusal in place. It decides about a retry.
+// tookBack is called when the files are back after a failure in place. It waits for other parts of the write, and decides about a retry.
 func (c *checker) tookBack(ctx context.Context) error {
-	if c.o.CheckInPlace {
+	if !c.stepper.Refused() {
+		if c.partsHelp(ctx, c.failed) || ctx.Err() != nil {
+			c.todo.outdate(1) // the next pass plans the step again
+			return ctx.Err()
+		}
+		if err := c.refuse(c.failed.Result); err != nil {
+			return err
+		}
+	}
+	if c.o.CheckInPlace || c.placed == asRepair { // the retries of a repair are staged
 		return nil
 	}
 	refusal := c.refusal
@@ -58,7 +67,7 @@ func (c *checker) tookBack(ctx context.Context) error {
 			return err
 		}
 	}
-	c.commands.refused(refusal.Why, c.output)
+	c.commands.refused(refusal.Why, c.failed.Output)
 	return c.stepper.Refuse(refusal, journal.Record{})
 }
 

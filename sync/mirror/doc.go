@@ -76,6 +76,7 @@
 // their decisions, and holds.go their confirmations. ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
 // which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.
+// recover_unchecked.go takes an unchecked change back without the source.
 // denied.go has what a mirror does when its host may no longer read, and copies.go says which versions it has, for an erasure.
 // claim.go lets others have the place of a mirror, and single.go has the two forms of a mirror of one value. unfilled.go
 // removes a new directory that has no values. housekeeping.go has the rule for steps that nobody has asked for.

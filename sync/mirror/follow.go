@@ -31,11 +31,12 @@ func (m *Mirror) once(ctx context.Context, j *journal.Journal) (err error) {
 			return err
 		}
 	}
+	m.outage = m.newOutage(j)
+	defer m.outage.leases.Close()
+	m.takeBackAlone(ctx, j, forOnce)
 	if err := m.o.awaitOthers(ctx); err != nil {
 		return err
 	}
-	m.outage = m.newOutage(j)
-	defer m.outage.leases.Close()
 	s, _, err := m.open(ctx, j, forOnce)
 	if err != nil {
 		return err
@@ -257,7 +258,10 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		default:
 			continue
 		}
-		if now.Pinned || now.Unsure {
+		// What has come would go into a first fill without a turn, so other hosts are asked again. Values with a TTL may come faster than
+		// they answer, and count only after a wait.
+		outdatesFill := s.stepper.FillsAsOthers() && (now.FillWaited || !s.arrivals.onlyExpiring())
+		if now.Pinned || now.Unsure || outdatesFill {
 			return synced, errStartAgain
 		}
 		s.o.Triggers.Changing(ctx)

@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"syncagent/internal/progress"
 	"syncagent/internal/test/fault"
@@ -15,6 +16,7 @@ import (
 // ledger records in the journal what has become of files, and keeps those changes until the triggers are notified.
 type ledger struct {
 	site
+	board    *board
 	rewrites rewrites
 	loops    *loopGuard
 
@@ -42,6 +44,9 @@ func (l *ledger) recordBy(write func(journal.Record) error, n journal.Record, o 
 	}
 	for _, g := range o.Gone {
 		changes = append(changes, trigger.Change{Path: l.o.absolute(g.Path), Write: g.Write})
+	}
+	if len(changes) > 0 { // before the journal has the files, so that nobody sees them with an earlier time
+		l.board.set(func(st *Status) { st.LastChange = time.Now() })
 	}
 	if l.withholds {
 		l.withheld, changes = append(l.withheld, changes...), nil

@@ -209,7 +209,7 @@ func (rb *rollback) takeLock(ctx context.Context, trial []journal.Undo) (runs bo
 
 // awaitLock returns false if other work must not wait any longer, such as an expiry or the end of a rollout.
 //
-// A first fill with the files of other hosts keeps waiting if it can. Its next plan would take a later write past the waves.
+// A first fill with the files of other hosts keeps waiting if it can, since an application may have started with them.
 func (rb *rollback) awaitLock(ctx context.Context) (granted bool, err error) {
 	rb.commands.board.markFilled() // a service may wait for these files
 	rb.o.Triggers.Ignore()
@@ -246,6 +246,7 @@ func (rb *rollback) giveWay(trial []journal.Undo) error {
 	if len(rb.o.Trial) == 0 { // the triggers still run for these files, once the host has the lock
 		rb.lock.oweProbe(undoPaths(trial))
 	}
+	rb.stepper.GaveWay()
 	rb.loader.filesChanged()
 	rb.todo.outdate(1)
 	if err := rb.j.Append(back); err != nil {

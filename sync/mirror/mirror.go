@@ -202,6 +202,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	wg.Go(func() { m.lookout.run(ctx) })
 	for failures := 0; ctx.Err() == nil; {
 		m.lock.beginWork()
+		m.takeBackAlone(ctx, j, forRun)
 		synced, err := m.session(ctx, j)
 		if ctx.Err() != nil {
 			break
@@ -259,6 +260,7 @@ func (m *Mirror) Once(ctx context.Context) (err error) {
 
 // begin takes a journal into use, and notifies the triggers of what they had not seen when the process ended.
 func (m *Mirror) begin(j *journal.Journal) {
+	m.o.Triggers.Hold(awaitsTakeBack(j) || len(leftFiles(j)) > 0) // until a session has looked at the files
 	if err := errors.Join(m.forgetBlind(j), m.restoreTriggers(j), j.RecordVerdicts()); err != nil {
 		m.o.Log.Warn("the mirror journal cannot be written", "dir", m.o.Dir, "error", err)
 	}

@@ -14,7 +14,6 @@ import (
 	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
-	"syncagent/sync/mirror/internal/rootdir"
 )
 
 // A source reports expiries, and a secret must not depend on that. So after outageGrace without its source, a mirror removes the files
@@ -247,23 +246,17 @@ func (m *Mirror) expireAlone(ctx context.Context, j *journal.Journal) {
 
 // dropExpired is the session of expireAlone. Kept is why a file stays as it is.
 func (m *Mirror) dropExpired(ctx context.Context, j *journal.Journal, expired map[string]time.Time) (kept string, err error) {
-	s := m.newSession(j, forRun)
-	if err := m.settings.begin(j, m.o.swaps()); err != nil {
-		return "", err
-	}
-	root, err := rootdir.Open(m.rootOptions(j))
+	s, err := m.openAlone(j, forRun)
 	if err != nil && m.shareThere(j) == 0 { // a reboot has emptied the directory
 		return "", nil
 	}
 	if err != nil {
 		return "", err
 	}
-	s.dir.attach(root, s.owner.numbers(), m.verified)
 	defer func() {
 		s.ledger.notify()
 		err = errors.Join(err, m.close(s))
 	}()
-	s.desireOwn()
 	if err := errors.Join(s.owner.check(), s.finishInterrupted(ctx)); err != nil {
 		return "", err
 	}

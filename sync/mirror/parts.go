@@ -80,7 +80,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	if use != forPreview {
 		s.loops.runAt, s.loops.files = m.commands.runAt, m.loops
 	}
-	s.ledger = &ledger{site: at, rewrites: m.rewrites, loops: s.loops}
+	s.ledger = &ledger{site: at, board: m.board, rewrites: m.rewrites, loops: s.loops}
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{journalPath: m.journalPath, site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}

@@ -53,7 +53,8 @@ func newPartBench(t *testing.T, o Options) *partBench {
 		b.at.dir.closeLive()
 		b.at.dir.top.Close()
 	})
-	b.board, b.ledger = newBoard(b.at.o), &ledger{site: b.at}
+	b.board = newBoard(b.at.o)
+	b.ledger = &ledger{site: b.at, board: b.board}
 	return b
 }
 
@@ -150,7 +151,8 @@ func TestCheckerRefusesOrPasses(t *testing.T) {
 			site: b.at, ledger: b.ledger, commands: b.commands(func() bool { return passes }),
 			stepper: step.New(step.Options{Journal: b.at.j}), board: b.board, lockCheck: &lockCheck{},
 		}
-		must(t, c.checkPlaced(t.Context(), plan.Plan{Write: []plan.Item{{Path: "a"}}}))
+		_, err := c.checkPlaced(t.Context(), plan.Plan{Write: []plan.Item{{Path: "a"}}})
+		must(t, err)
 		refusal, tests := b.at.j.Summary().RefusedPart, b.ledger.takeTested().Tests
 		if (refusal.Kind == progress.FailureCheck) == passes || tests.Has(progress.TestCheck) != passes {
 			t.Errorf("the check passes: %v; refusal %+v, tests %v", passes, refusal, tests)

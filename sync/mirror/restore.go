@@ -111,6 +111,7 @@ func (rs *restorer) takeBack(trial []journal.Undo) error {
 // undo rolls a change back and ends its trial.
 func (rs *restorer) undo(trial []journal.Undo) (err error) {
 	rs.ledger.undone()
+	defer rs.holdCommands()
 	edits := &editCopies{site: rs.site, board: rs.keeper.board}
 	defer edits.conclude()
 	if err := rs.keepEdits(trial, edits); err != nil {

@@ -227,7 +227,7 @@ func (s *session) report(void string) {
 			problems[n].Reason += "; " + void
 		}
 	}
-	changed, mainCause := s.ledger.hasChanges(), s.mainCause(waiting > 0 && turn.Held || !held.IsZero(), reasons)
+	mainCause := s.mainCause(waiting > 0 && turn.Held || !held.IsZero(), reasons)
 	onlyWaits := state == StateSyncing && waiting > 0 && verdict == nil
 	if onlyWaits && !s.stepper.IsStopped() {
 		mainCause = cmp.Or(mainCause, alarmcode.CauseTurn)
@@ -262,9 +262,6 @@ func (s *session) report(void string) {
 		}
 		st.Files, st.Pending = files, s.todo.countMarked()+len(found.failing)+len(found.held)+len(found.retained)
 		st.LastCheck = time.Now()
-		if changed {
-			st.LastChange = st.LastCheck
-		}
 	})
 }
 

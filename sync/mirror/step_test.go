@@ -395,6 +395,36 @@ func TestFillThatWaitsForTheLockLeavesLaterWritesToTheWaves(t *testing.T) {
 	}
 }
 
+// A delete ends the wait, since it may be a revocation. The bad write that has come before it must not join the fill then.
+func TestFillThatGivesWayAsksOtherHostsAgain(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "waves", "rollback")
+	var granted, written atomic.Bool
+	var asked atomic.Int64
+	g.opt.MayRun = granted.Load
+	good := g.src.write(put("/p/key", "1"), put("/p/site", "good"))
+	g.opt.Running = func(context.Context) (map[string]record.Version, bool, error) {
+		asked.Add(1)
+		if written.Load() {
+			return map[string]record.Version{"/p/site": good}, true, nil
+		}
+		return nil, true, nil
+	}
+	g.m = g.mirror()
+	g.m.run = g.command
+	g.start(g.m)
+	g.await("key=1 site=good")
+	written.Store(true)
+	g.src.write(put("/p/site", "bad"))
+	g.src.write(del("/p/key"))
+	g.await("site=good")
+	granted.Store(true)
+	g.awaitStopped(1)
+	if seen := g.runs(); !slices.Equal(seen, []string{"site=good"}) || asked.Load() < 2 {
+		t.Errorf("after %d questions, the command has seen %q", asked.Load(), seen)
+	}
+}
+
 // Other hosts that fill at the same time would take a mirror that says ok, and holds nothing back, for one that runs the source's state.
 func TestFillWithEarlierFilesIsNotOK(t *testing.T) {
 	t.Parallel()

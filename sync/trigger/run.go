@@ -52,7 +52,7 @@ func (r *Runner) RunPending(ctx context.Context, done Done) error {
 	ran := map[string]bool{}
 	for _, t := range r.triggers {
 		key, runs := t.key, t.runs()
-		if !t.pending() || ran[key] {
+		if !t.pending() || ran[key] || r.IsHeld() {
 			continue
 		}
 		ran[key] = true
@@ -92,7 +92,7 @@ func (r *Runner) loop(ctx context.Context, t *state) {
 		if ok {
 			wait = time.Until(at)
 		}
-		if wait <= 0 && r.o.MayRun != nil && !r.o.MayRun() {
+		if wait <= 0 && !r.mayRun() {
 			wait = askAgain
 		}
 		if wait <= 0 {
@@ -106,6 +106,8 @@ func (r *Runner) loop(ctx context.Context, t *state) {
 		}
 	}
 }
+
+func (r *Runner) mayRun() bool { return !r.IsHeld() && (r.o.MayRun == nil || r.o.MayRun()) }
 
 // runOnce runs the command of a trigger for everything that waits for it in the round, unless the trigger has had more than so many
 // runs by now. With limitAttempts, the attempts of the triggers are counted.
@@ -129,9 +131,11 @@ func (r *Runner) runOnce(ctx context.Context, t *state, runs int, limitAttempts 
 	}
 	t.work.Begin()
 	defer t.work.End()
-	res := r.runInTime(ctx, t, all, changed.stdin(t.spec.Null),
-		"SYNCAGENT_PREFIX="+r.o.Prefix, "SYNCAGENT_DIR="+r.o.Dir,
-		"SYNCAGENT_CHANGED="+strconv.Itoa(len(changed.paths)), "SYNCAGENT_WRITE="+changed.writes())
+	res := r.runWithParts(ctx, t, parts[slices.Index(all, t)], func() Result {
+		return r.runInTime(ctx, t, all, changed.stdin(t.spec.Null),
+			"SYNCAGENT_PREFIX="+r.o.Prefix, "SYNCAGENT_DIR="+r.o.Dir,
+			"SYNCAGENT_CHANGED="+strconv.Itoa(len(changed.paths)), "SYNCAGENT_WRITE="+changed.writes())
+	})
 	t.work.Step()
 	fault.Point("trigger.ran")
 	stopped := ctx.Err() != nil

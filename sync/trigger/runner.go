@@ -40,6 +40,8 @@ type Options struct {
 	Log    *slog.Logger
 	// MayRun reports whether Run may start a command now. It is asked again until it says so, must not block, and may be nil.
 	MayRun func() bool
+	// AskParts is called after a command has failed, see parts.go. It may be nil.
+	AskParts AskParts
 }
 
 // Unread is the name under which changes are recorded for triggers whose files could not be read. No file has it.
@@ -58,6 +60,7 @@ type Runner struct {
 	blocked       atomic.Pointer[Blocked]               // nil: the mirror waits for no command
 	onRun         atomic.Pointer[func() (ended func())] // nil: OnRun was not called
 	trialTimeouts atomic.Int64                          // state.timeouts of all calls of Try
+	held          atomic.Bool                           // see Hold
 	trialRuns     atomic.Int64                          // see TrialRuns
 
 	// defaultDebounce reports whether Options set no debounce.
@@ -82,6 +85,12 @@ func (r *Runner) OnFailure(fn Failed) {
 
 // OnRun has begins called before each command that this Runner starts from now on, and its result afterwards. Calls may be concurrent.
 func (r *Runner) OnRun(begins func() (ended func())) { r.onRun.Store(&begins) }
+
+// Hold keeps Run and RunPending from starting commands, or lets them again. The changes go on waiting.
+func (r *Runner) Hold(holds bool) { r.held.Store(holds) }
+
+// IsHeld reports what Hold was told last.
+func (r *Runner) IsHeld() bool { return r.held.Load() }
 
 // DefaultDebounceMin is how long nothing must have changed before commands run, unless they are told otherwise.
 const DefaultDebounceMin = spec.DefaultDebounceMin

@@ -1029,7 +1029,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -11342,7 +11342,10 @@ type FillQuestion struct {
 	// At most 256.
 	Prefixes []string `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	// Which of these paths have the mirrors that answer really run? At most 256.
-	UsesOf        []string `protobuf:"bytes,4,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
+	UsesOf []string `protobuf:"bytes,4,rep,name=uses_of,json=usesOf,proto3" json:"uses_of,omitempty"`
+	// The newest versions and deletes that the asking host has below the prefixes. A mirror whose file is older holds them back, even if it
+	// has not noticed them yet. At most 256.
+	Recent        []*WaitingValue `protobuf:"bytes,5,rep,name=recent,proto3" json:"recent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11401,6 +11404,13 @@ func (x *FillQuestion) GetPrefixes() []string {
 func (x *FillQuestion) GetUsesOf() []string {
 	if x != nil {
 		return x.UsesOf
+	}
+	return nil
+}
+
+func (x *FillQuestion) GetRecent() []*WaitingValue {
+	if x != nil {
+		return x.Recent
 	}
 	return nil
 }
@@ -11931,6 +11941,7 @@ type WaveQuestion struct {
 	// What the asking mirror is and tests a change with, as a sum of WaveTest. The success of a mirror with less does not count.
 	Tests uint32 `protobuf:"varint,3,opt,name=tests,proto3" json:"tests,omitempty"`
 	// In place of a change: where do the files below these prefixes differ from the store? A new mirror asks this.
+	// The field change then has FillQuestion.recent.
 	Prefixes []string `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	// In place of all the above: why does one of these paths wait for other hosts? The answer has the reason as its fault.
 	Why []string `protobuf:"bytes,5,rep,name=why,proto3" json:"why,omitempty"`
@@ -14426,7 +14437,9 @@ type MirrorPreparation struct {
 	// In place of these, and answered at once.
 	Conflicts *ConflictQuestion `protobuf:"bytes,31,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// In place of these.
-	Lock          *LockRequest `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
+	Lock *LockRequest `protobuf:"bytes,120,opt,name=lock,proto3" json:"lock,omitempty"`
+	// In place of these, and answered at once.
+	Parts         *PartsQuestion `protobuf:"bytes,159,opt,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14489,6 +14502,140 @@ func (x *MirrorPreparation) GetLock() *LockRequest {
 	return nil
 }
 
+func (x *MirrorPreparation) GetParts() *PartsQuestion {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+// PartsQuestion comes from a mirror whose check or command has failed. How far are the other mirrors of the host with the same writes?
+type PartsQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the asking mirror, as in MirrorState.
+	Journal string `protobuf:"bytes,1,opt,name=journal,proto3" json:"journal,omitempty"`
+	// That have changed. At most 256.
+	Paths []string `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	// When the failed run began, in Unix milliseconds.
+	BeganMs       int64 `protobuf:"varint,3,opt,name=began_ms,json=beganMs,proto3" json:"began_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartsQuestion) Reset() {
+	*x = PartsQuestion{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartsQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartsQuestion) ProtoMessage() {}
+
+func (x *PartsQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartsQuestion.ProtoReflect.Descriptor instead.
+func (*PartsQuestion) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
+}
+
+func (x *PartsQuestion) GetJournal() string {
+	if x != nil {
+		return x.Journal
+	}
+	return ""
+}
+
+func (x *PartsQuestion) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *PartsQuestion) GetBeganMs() int64 {
+	if x != nil {
+		return x.BeganMs
+	}
+	return 0
+}
+
+type PartsAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many other mirrors have their part in place.
+	Placed uint32 `protobuf:"varint,1,opt,name=placed,proto3" json:"placed,omitempty"`
+	// One of these has changed files since the run began.
+	Arrived bool `protobuf:"varint,2,opt,name=arrived,proto3" json:"arrived,omitempty"`
+	// Another mirror has yet to place or refuse its part.
+	Pending       bool `protobuf:"varint,3,opt,name=pending,proto3" json:"pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartsAnswer) Reset() {
+	*x = PartsAnswer{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartsAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartsAnswer) ProtoMessage() {}
+
+func (x *PartsAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartsAnswer.ProtoReflect.Descriptor instead.
+func (*PartsAnswer) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
+}
+
+func (x *PartsAnswer) GetPlaced() uint32 {
+	if x != nil {
+		return x.Placed
+	}
+	return 0
+}
+
+func (x *PartsAnswer) GetArrived() bool {
+	if x != nil {
+		return x.Arrived
+	}
+	return false
+}
+
+func (x *PartsAnswer) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
+}
+
 // LockRequest says what a mirror, or the trial of a services file, needs of a restart lock. The agent takes the lock for its host, and
 // grants it to all that want it until the last one is done.
 type LockRequest struct {
@@ -14510,7 +14657,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14522,7 +14669,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14535,7 +14682,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -14600,7 +14747,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14612,7 +14759,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14625,7 +14772,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -14659,7 +14806,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14671,7 +14818,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14684,7 +14831,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -14738,7 +14885,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14750,7 +14897,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14763,7 +14910,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -14811,7 +14958,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14823,7 +14970,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14836,7 +14983,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{172}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -14869,7 +15016,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14881,7 +15028,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14894,7 +15041,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{173}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Conflict) GetPath() string {
@@ -14970,7 +15117,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14982,7 +15129,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14995,7 +15142,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{174}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -15051,7 +15198,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15063,7 +15210,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15076,7 +15223,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{175}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -15135,7 +15282,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15147,7 +15294,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15160,7 +15307,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{176}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -15239,14 +15386,16 @@ type ReportMirrorResponse struct {
 	// The names of this host. A service masks them when it computes the definition of its mirror.
 	HostNames []string `protobuf:"bytes,146,rep,name=host_names,json=hostNames,proto3" json:"host_names,omitempty"`
 	// Another mirror of this host has a repair, so this one is to try its refused change again. It is sent once for each repair.
-	RetryRefused  bool `protobuf:"varint,147,opt,name=retry_refused,json=retryRefused,proto3" json:"retry_refused,omitempty"`
+	RetryRefused bool `protobuf:"varint,147,opt,name=retry_refused,json=retryRefused,proto3" json:"retry_refused,omitempty"`
+	// To prepare with parts.
+	Parts         *PartsAnswer `protobuf:"bytes,159,opt,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15258,7 +15407,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15271,7 +15420,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{177}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -15372,6 +15521,13 @@ func (x *ReportMirrorResponse) GetRetryRefused() bool {
 	return false
 }
 
+func (x *ReportMirrorResponse) GetParts() *PartsAnswer {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
 // MirrorCommand is what somebody wants of a mirror that runs in a process of its own: one of the fields after the ID.
 type MirrorCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -15393,7 +15549,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15405,7 +15561,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15418,7 +15574,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{178}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -15484,7 +15640,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15496,7 +15652,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15509,7 +15665,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{179}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -15549,7 +15705,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15561,7 +15717,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15574,7 +15730,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{180}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -15618,7 +15774,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15630,7 +15786,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15643,7 +15799,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{181}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -15690,7 +15846,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15702,7 +15858,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15715,7 +15871,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{182}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -15803,7 +15959,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15815,7 +15971,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15828,7 +15984,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{183}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -15900,7 +16056,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15912,7 +16068,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15925,7 +16081,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{184}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -16062,7 +16218,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16074,7 +16230,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16087,7 +16243,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{185}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{187}
 }
 
 type WaitingResponse struct {
@@ -16100,7 +16256,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16112,7 +16268,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16125,7 +16281,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{186}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -16150,7 +16306,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16162,7 +16318,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16175,7 +16331,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{187}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -16216,7 +16372,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16228,7 +16384,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16275,7 +16431,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[190]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16287,7 +16443,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[190]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16380,7 +16536,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16392,7 +16548,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16532,7 +16688,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16544,7 +16700,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[195]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16592,7 +16748,7 @@ type TrialStops_Service struct {
 
 func (x *TrialStops_Service) Reset() {
 	*x = TrialStops_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[196]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16604,7 +16760,7 @@ func (x *TrialStops_Service) String() string {
 func (*TrialStops_Service) ProtoMessage() {}
 
 func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[196]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16648,7 +16804,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16660,7 +16816,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17670,12 +17826,13 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x05aside\x18\x06 \x01(\bR\x05aside\x12\x1a\n" +
 	"\bprefixes\x18\a \x03(\tR\bprefixes\">\n" +
 	"\fWritesAnswer\x12.\n" +
-	"\x05parts\x18\x01 \x01(\v2\x18.syncagent.v1.WaveAnswerR\x05parts\"o\n" +
+	"\x05parts\x18\x01 \x01(\v2\x18.syncagent.v1.WaveAnswerR\x05parts\"\xa3\x01\n" +
 	"\fFillQuestion\x12\x14\n" +
 	"\x05waves\x18\x01 \x03(\tR\x05waves\x12\x14\n" +
 	"\x05tests\x18\x02 \x01(\rR\x05tests\x12\x1a\n" +
 	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x17\n" +
-	"\auses_of\x18\x04 \x03(\tR\x06usesOf\"\xbf\x02\n" +
+	"\auses_of\x18\x04 \x03(\tR\x06usesOf\x122\n" +
+	"\x06recent\x18\x05 \x03(\v2\x1a.syncagent.v1.WaitingValueR\x06recent\"\xbf\x02\n" +
 	"\n" +
 	"FillAnswer\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.syncagent.v1.FillAnswer.KindR\x04kind\x12\x18\n" +
@@ -17955,12 +18112,21 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\ahold_ms\x18\x02 \x01(\x03R\x06holdMs\";\n" +
 	"\vMirrorFault\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xc9\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xfd\x01\n" +
 	"\x11MirrorPreparation\x12\x12\n" +
 	"\x04fill\x18\x01 \x03(\tR\x04fill\x123\n" +
 	"\amissing\x18\x1e \x03(\v2\x19.syncagent.v1.ListedValueR\amissing\x12<\n" +
 	"\tconflicts\x18\x1f \x01(\v2\x1e.syncagent.v1.ConflictQuestionR\tconflicts\x12-\n" +
-	"\x04lock\x18x \x01(\v2\x19.syncagent.v1.LockRequestR\x04lock\"\xb1\x02\n" +
+	"\x04lock\x18x \x01(\v2\x19.syncagent.v1.LockRequestR\x04lock\x122\n" +
+	"\x05parts\x18\x9f\x01 \x01(\v2\x1b.syncagent.v1.PartsQuestionR\x05parts\"Z\n" +
+	"\rPartsQuestion\x12\x18\n" +
+	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x14\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x19\n" +
+	"\bbegan_ms\x18\x03 \x01(\x03R\abeganMs\"Y\n" +
+	"\vPartsAnswer\x12\x16\n" +
+	"\x06placed\x18\x01 \x01(\rR\x06placed\x12\x18\n" +
+	"\aarrived\x18\x02 \x01(\bR\aarrived\x12\x18\n" +
+	"\apending\x18\x03 \x01(\bR\apending\"\xb1\x02\n" +
 	"\vLockRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\tR\x03dir\x12\x18\n" +
@@ -18024,7 +18190,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\breleased\x18) \x03(\v2\x1a.syncagent.v1.WaitingValueR\breleased\x12\x1d\n" +
 	"\n" +
 	"needs_lock\x18x \x01(\bR\tneedsLock\x12,\n" +
-	"\x06reason\x18y \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"\x97\x05\n" +
+	"\x06reason\x18y \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\"\xc9\x05\n" +
 	"\x14ReportMirrorResponse\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.syncagent.v1.MirrorQuestionR\tquestions\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.syncagent.v1.MirrorCommandR\acommand\x12,\n" +
@@ -18042,7 +18208,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04lock\x18x \x01(\v2\x18.syncagent.v1.LockAnswerR\x04lock\x12\x1e\n" +
 	"\n" +
 	"host_names\x18\x92\x01 \x03(\tR\thostNames\x12$\n" +
-	"\rretry_refused\x18\x93\x01 \x01(\bR\fretryRefused\"\x8f\x02\n" +
+	"\rretry_refused\x18\x93\x01 \x01(\bR\fretryRefused\x120\n" +
+	"\x05parts\x18\x9f\x01 \x01(\v2\x19.syncagent.v1.PartsAnswerR\x05parts\"\x8f\x02\n" +
 	"\rMirrorCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tlist_held\x18\x02 \x01(\bR\blistHeld\x12\x18\n" +
@@ -18236,7 +18403,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -18423,46 +18590,48 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(*WavePace)(nil),                   // 182: syncagent.v1.WavePace
 	(*MirrorFault)(nil),                // 183: syncagent.v1.MirrorFault
 	(*MirrorPreparation)(nil),          // 184: syncagent.v1.MirrorPreparation
-	(*LockRequest)(nil),                // 185: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 186: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 187: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 188: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 189: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 190: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 191: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 192: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 193: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 194: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 195: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 196: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 197: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 198: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 199: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 200: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 201: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 202: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 203: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 204: syncagent.v1.WaitingHost
-	nil,                                // 205: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 206: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 207: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 208: syncagent.v1.KnownResponse.Answer
-	nil,                                // 209: syncagent.v1.Registration.DeletesEntry
-	nil,                                // 210: syncagent.v1.HostReport.LostSEntry
-	nil,                                // 211: syncagent.v1.HostReport.EverRegisteredEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 212: syncagent.v1.ErasureAnswer.Obstacle
-	(*TrialStops_Service)(nil),         // 213: syncagent.v1.TrialStops.Service
-	(*HeldFiles_Service)(nil),          // 214: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 215: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 216: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 217: google.protobuf.MethodOptions
+	(*PartsQuestion)(nil),              // 185: syncagent.v1.PartsQuestion
+	(*PartsAnswer)(nil),                // 186: syncagent.v1.PartsAnswer
+	(*LockRequest)(nil),                // 187: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 188: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 189: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 190: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 191: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 192: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 193: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 194: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 195: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 196: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 197: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 198: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 199: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 200: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 201: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 202: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 203: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 204: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 205: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 206: syncagent.v1.WaitingHost
+	nil,                                // 207: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 208: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 209: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 210: syncagent.v1.KnownResponse.Answer
+	nil,                                // 211: syncagent.v1.Registration.DeletesEntry
+	nil,                                // 212: syncagent.v1.HostReport.LostSEntry
+	nil,                                // 213: syncagent.v1.HostReport.EverRegisteredEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 214: syncagent.v1.ErasureAnswer.Obstacle
+	(*TrialStops_Service)(nil),         // 215: syncagent.v1.TrialStops.Service
+	(*HeldFiles_Service)(nil),          // 216: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 217: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 218: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 219: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	215, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	215, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	215, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	216, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	217, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	217, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	217, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	218, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
 	19,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
 	20,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
 	21,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
@@ -18471,11 +18640,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	23,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
 	125, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
 	18,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	205, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	206, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	207, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	208, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	216, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	207, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	208, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	209, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	210, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	218, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
 	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
 	33,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
 	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
@@ -18485,7 +18654,7 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	34,  // 24: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
 	36,  // 25: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
 	9,   // 26: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	216, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	218, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
 	33,  // 28: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
 	130, // 29: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
 	43,  // 30: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
@@ -18506,11 +18675,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	58,  // 45: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
 	64,  // 46: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
 	112, // 47: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	215, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	217, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
 	58,  // 49: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	215, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	217, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
 	34,  // 51: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
-	215, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
+	217, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
 	67,  // 53: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
 	34,  // 54: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
 	34,  // 55: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
@@ -18519,15 +18688,15 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	65,  // 58: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
 	12,  // 59: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
 	78,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	216, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	215, // 62: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	218, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	217, // 62: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
 	94,  // 63: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
 	97,  // 64: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
 	95,  // 65: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
 	96,  // 66: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
 	102, // 67: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
 	97,  // 68: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	215, // 69: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	217, // 69: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
 	111, // 70: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
 	110, // 71: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
 	106, // 72: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
@@ -18539,11 +18708,11 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	110, // 78: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
 	18,  // 79: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
 	18,  // 80: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	209, // 81: syncagent.v1.Registration.deletes:type_name -> syncagent.v1.Registration.DeletesEntry
+	211, // 81: syncagent.v1.Registration.deletes:type_name -> syncagent.v1.Registration.DeletesEntry
 	113, // 82: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
 	112, // 83: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	216, // 84: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	215, // 85: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	218, // 84: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	217, // 85: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
 	124, // 86: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
 	18,  // 87: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
 	128, // 88: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
@@ -18553,24 +18722,24 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	44,  // 92: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
 	130, // 93: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
 	18,  // 94: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	216, // 95: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	218, // 95: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
 	135, // 96: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
 	6,   // 97: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
 	136, // 98: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
 	5,   // 99: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	215, // 100: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	217, // 100: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
 	64,  // 101: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	204, // 102: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	206, // 102: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
 	176, // 103: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
 	175, // 104: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
 	138, // 105: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	210, // 106: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	212, // 106: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
 	173, // 107: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
 	137, // 108: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
 	43,  // 109: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	211, // 110: syncagent.v1.HostReport.ever_registered:type_name -> syncagent.v1.HostReport.EverRegisteredEntry
+	213, // 110: syncagent.v1.HostReport.ever_registered:type_name -> syncagent.v1.HostReport.EverRegisteredEntry
 	34,  // 111: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
-	215, // 112: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	217, // 112: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
 	141, // 113: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
 	142, // 114: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
 	144, // 115: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
@@ -18592,202 +18761,205 @@ var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	175, // 131: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
 	173, // 132: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
 	150, // 133: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
-	192, // 134: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
+	194, // 134: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
 	156, // 135: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	192, // 136: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
+	194, // 136: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
 	176, // 137: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
-	14,  // 138: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
-	192, // 139: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	35,  // 140: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 141: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
-	37,  // 142: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	43,  // 143: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
-	192, // 144: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
-	192, // 145: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	174, // 146: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 147: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	156, // 148: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	192, // 149: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	158, // 150: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	159, // 151: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	177, // 152: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	34,  // 153: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
-	160, // 154: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	163, // 155: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	18,  // 156: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	172, // 157: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	170, // 158: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	171, // 159: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	212, // 160: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	15,  // 161: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	177, // 162: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	192, // 163: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	160, // 164: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	157, // 165: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	37,  // 166: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	35,  // 167: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 168: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
-	66,  // 169: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	68,  // 170: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	201, // 171: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	199, // 172: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	192, // 173: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	192, // 174: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	184, // 175: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	192, // 176: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	181, // 177: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	180, // 178: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	179, // 179: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	213, // 180: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	214, // 181: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	183, // 182: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	67,  // 183: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	67,  // 184: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	192, // 185: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	192, // 186: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	182, // 187: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	191, // 188: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	188, // 189: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	185, // 190: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	16,  // 191: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	186, // 192: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	192, // 193: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	34,  // 194: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
-	190, // 195: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	190, // 196: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	190, // 197: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	192, // 198: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	34,  // 199: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
-	200, // 200: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	195, // 201: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	193, // 202: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	192, // 203: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	191, // 204: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	189, // 205: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	193, // 206: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	192, // 207: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	187, // 208: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	75,  // 209: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	196, // 210: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	192, // 211: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	78,  // 212: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	76,  // 213: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	125, // 214: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	198, // 215: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	197, // 216: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	67,  // 217: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	67,  // 218: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	34,  // 219: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
-	204, // 220: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	215, // 221: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	18,  // 222: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	215, // 223: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	215, // 224: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	217, // 225: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	17,  // 226: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	19,  // 227: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	46,  // 228: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	48,  // 229: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	51,  // 230: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	20,  // 231: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	22,  // 232: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	53,  // 233: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	27,  // 234: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	31,  // 235: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	40,  // 236: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	41,  // 237: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	44,  // 238: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	129, // 239: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	131, // 240: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	38,  // 241: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	29,  // 242: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	56,  // 243: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	69,  // 244: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	71,  // 245: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	73,  // 246: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	80,  // 247: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	84,  // 248: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	77,  // 249: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	126, // 250: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	86,  // 251: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	88,  // 252: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	90,  // 253: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	75,  // 254: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	178, // 255: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	24,  // 256: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	59,  // 257: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	61,  // 258: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	133, // 259: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	202, // 260: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	114, // 261: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	116, // 262: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	118, // 263: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	120, // 264: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	121, // 265: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	82,  // 266: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	92,  // 267: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	98,  // 268: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	100, // 269: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	103, // 270: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	122, // 271: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	161, // 272: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	164, // 273: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	166, // 274: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	168, // 275: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	23,  // 276: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	47,  // 277: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	50,  // 278: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	52,  // 279: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	23,  // 280: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	23,  // 281: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	54,  // 282: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	28,  // 283: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	32,  // 284: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	23,  // 285: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	42,  // 286: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	23,  // 287: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	23,  // 288: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	132, // 289: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	39,  // 290: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	30,  // 291: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	57,  // 292: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	70,  // 293: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	72,  // 294: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	74,  // 295: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	81,  // 296: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	85,  // 297: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	79,  // 298: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	127, // 299: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	87,  // 300: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	89,  // 301: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	91,  // 302: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	76,  // 303: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	194, // 304: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	25,  // 305: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	60,  // 306: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	62,  // 307: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	134, // 308: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	203, // 309: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	115, // 310: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	117, // 311: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	119, // 312: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	115, // 313: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	115, // 314: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	83,  // 315: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	93,  // 316: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	99,  // 317: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	101, // 318: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	104, // 319: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	123, // 320: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	162, // 321: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	165, // 322: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	167, // 323: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	169, // 324: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	276, // [276:325] is the sub-list for method output_type
-	227, // [227:276] is the sub-list for method input_type
-	226, // [226:227] is the sub-list for extension type_name
-	225, // [225:226] is the sub-list for extension extendee
-	0,   // [0:225] is the sub-list for field type_name
+	194, // 138: syncagent.v1.FillQuestion.recent:type_name -> syncagent.v1.WaitingValue
+	14,  // 139: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
+	194, // 140: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	35,  // 141: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 142: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
+	37,  // 143: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	43,  // 144: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
+	194, // 145: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
+	194, // 146: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	174, // 147: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	172, // 148: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	156, // 149: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	194, // 150: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	158, // 151: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	159, // 152: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	177, // 153: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	34,  // 154: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
+	160, // 155: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	163, // 156: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	18,  // 157: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	172, // 158: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	170, // 159: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	171, // 160: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	214, // 161: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	15,  // 162: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	177, // 163: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	194, // 164: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	160, // 165: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	157, // 166: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	37,  // 167: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	35,  // 168: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	34,  // 169: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
+	66,  // 170: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	68,  // 171: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	203, // 172: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	201, // 173: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	194, // 174: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	194, // 175: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	184, // 176: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	194, // 177: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	181, // 178: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	180, // 179: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	179, // 180: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	215, // 181: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	216, // 182: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	183, // 183: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	67,  // 184: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	67,  // 185: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	194, // 186: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	194, // 187: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	182, // 188: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	193, // 189: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	190, // 190: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	187, // 191: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	185, // 192: syncagent.v1.MirrorPreparation.parts:type_name -> syncagent.v1.PartsQuestion
+	16,  // 193: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	188, // 194: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	194, // 195: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	34,  // 196: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
+	192, // 197: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	192, // 198: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	192, // 199: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	194, // 200: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	34,  // 201: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
+	202, // 202: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	197, // 203: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	195, // 204: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	194, // 205: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	193, // 206: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	191, // 207: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	195, // 208: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	194, // 209: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	189, // 210: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	186, // 211: syncagent.v1.ReportMirrorResponse.parts:type_name -> syncagent.v1.PartsAnswer
+	75,  // 212: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	198, // 213: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	194, // 214: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	78,  // 215: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	76,  // 216: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	125, // 217: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	200, // 218: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	199, // 219: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	67,  // 220: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	67,  // 221: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	34,  // 222: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
+	206, // 223: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	217, // 224: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	18,  // 225: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	217, // 226: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	217, // 227: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	219, // 228: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	17,  // 229: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	19,  // 230: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	46,  // 231: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	48,  // 232: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	51,  // 233: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	20,  // 234: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	22,  // 235: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	53,  // 236: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	27,  // 237: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	31,  // 238: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	40,  // 239: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	41,  // 240: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	44,  // 241: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	129, // 242: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	131, // 243: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	38,  // 244: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	29,  // 245: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	56,  // 246: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	69,  // 247: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	71,  // 248: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	73,  // 249: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	80,  // 250: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	84,  // 251: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	77,  // 252: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	126, // 253: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	86,  // 254: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	88,  // 255: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	90,  // 256: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	75,  // 257: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	178, // 258: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	24,  // 259: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	59,  // 260: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	61,  // 261: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	133, // 262: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	204, // 263: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	114, // 264: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	116, // 265: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	118, // 266: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	120, // 267: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	121, // 268: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	82,  // 269: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	92,  // 270: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	98,  // 271: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	100, // 272: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	103, // 273: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	122, // 274: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	161, // 275: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	164, // 276: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	166, // 277: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	168, // 278: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	23,  // 279: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	47,  // 280: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	50,  // 281: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	52,  // 282: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	23,  // 283: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	23,  // 284: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	54,  // 285: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	28,  // 286: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	32,  // 287: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	23,  // 288: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	42,  // 289: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	23,  // 290: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	23,  // 291: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	132, // 292: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	39,  // 293: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	30,  // 294: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	57,  // 295: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	70,  // 296: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	72,  // 297: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	74,  // 298: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	81,  // 299: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	85,  // 300: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	79,  // 301: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	127, // 302: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	87,  // 303: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	89,  // 304: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	91,  // 305: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	76,  // 306: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	196, // 307: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	25,  // 308: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	60,  // 309: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	62,  // 310: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	134, // 311: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	205, // 312: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	115, // 313: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	117, // 314: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	119, // 315: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	115, // 316: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	115, // 317: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	83,  // 318: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	93,  // 319: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	99,  // 320: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	101, // 321: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	104, // 322: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	123, // 323: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	162, // 324: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	165, // 325: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	167, // 326: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	169, // 327: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	279, // [279:328] is the sub-list for method output_type
+	230, // [230:279] is the sub-list for method input_type
+	229, // [229:230] is the sub-list for extension type_name
+	228, // [228:229] is the sub-list for extension extendee
+	0,   // [0:228] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -18845,7 +19017,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   198,
+			NumMessages:   200,
 			NumExtensions: 1,
 			NumServices:   11,
 		},

@@ -31,6 +31,9 @@ func (s *Set) prepareService(ctx context.Context, r *apiv1.ReportMirrorRequest) 
 	if n := len(r.GetPrepare().GetMissing()); n > api.MaxKnown {
 		return nil, kv.BadRequest("missing: want at most %d, not %d", api.MaxKnown, n)
 	}
+	if n := len(r.GetPrepare().GetParts().GetPaths()); n > state.MaxPaths {
+		return nil, kv.BadRequest("parts: want at most %d paths, not %d", state.MaxPaths, n)
+	}
 	if q := r.GetPrepare().GetConflicts(); q != nil {
 		caller, rights := access.CallerOf(ctx), s.o.Store.Policy()
 		return s.conflicts.serve(ctx, q, func(path string) bool { return caller.MayRead(rights, path) })
@@ -43,7 +46,7 @@ func (s *Set) prepareService(ctx context.Context, r *apiv1.ReportMirrorRequest) 
 }
 
 // prepare answers when the store has caught up, or after a second with CatchingUp. For a fill it asks other hosts first. A
-// question about expired values, conflicts or a restart lock does not wait for that.
+// question about expired values, conflicts, other parts of a write or a restart lock does not wait for that.
 func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {
 	if q := r.GetPrepare().GetLock(); q != nil {
 		answer, err := s.serveLock(ctx, q)
@@ -51,6 +54,10 @@ func (s *Set) prepare(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1
 	}
 	if q := r.GetPrepare().GetConflicts(); q != nil {
 		return s.conflicts.serve(ctx, q, func(string) bool { return true })
+	}
+	if q := r.GetPrepare().GetParts(); q != nil {
+		answer, err := s.answerParts(q)
+		return &apiv1.ReportMirrorResponse{Parts: answer}, err
 	}
 	if missing := r.GetPrepare().GetMissing(); len(missing) > 0 {
 		kept, err := s.silence.keep(ctx, missing)

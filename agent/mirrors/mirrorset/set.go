@@ -88,7 +88,8 @@ type Set struct {
 	raised     mirrorAlarms // at the last look
 	left       atomic.Bool  // see SayLeft
 
-	conflicts *conflicts
+	conflicts   *conflicts
+	partWaiters partWaiters
 
 	changing sync.Mutex     // held while next is made
 	config   *config.Config // from which next, or else now, was made

@@ -31,20 +31,28 @@ const (
 // Fill answers a mirror with waves that asks what to fill its directory with. It returns the results of Gate.running, and blocks
 // while it asks other hosts.
 func (h *Host) Fill(ctx context.Context, r *apiv1.ReportMirrorRequest) (differs map[string]record.Version, known bool, err error) {
-	neighbours := slices.DeleteFunc(h.alikeForFill(r.GetWaves()), func(other fillState) bool { return !other.hasAllOf(r) })
+	recent, err := recentVersions(h.Store, r.GetPrepare().GetFill())
+	if err != nil {
+		return nil, false, err
+	}
+	neighbours, complete, err := h.alikeBefore(r.GetWaves(), recent)
+	if err != nil {
+		return nil, false, err
+	}
+	neighbours = slices.DeleteFunc(neighbours, func(other fillState) bool { return !complete || !other.hasAllOf(r) })
 	role := roleOf(r.GetTests(), r.GetState().GetTemplate())
 	role.Definition = progress.Definition(r.GetState().GetDefinition())
 	g := h.NewGate("", state.WaveSettings{Steps: r.GetWaves(), Tests: r.GetTests()})
-	return g.running(ctx, r.GetPrepare().GetFill(), role, neighbours)
+	return g.running(ctx, r.GetPrepare().GetFill(), recent, role, neighbours)
 }
 
 // running returns where the files of other hosts with these waves differ from the store below some prefixes: the version that they
 // run, or zero for no file. Known is false if no such host answered. It is an error if they cannot say it, or if none answered and a
 // change is known to be stopped. It blocks while it asks.
 //
-// Role is that of the asking mirror. Neighbours are mirrors of this host, such as those of other pods. They
-// answer if no other host does.
-func (g *Gate) running(ctx context.Context, prefixes []string, role progress.Role, neighbours []fillState) (differs map[string]record.Version, known bool, err error) {
+// Recent is the result of recentVersions. Role is that of the asking mirror. Neighbours are mirrors of this host, such as those of
+// other pods. They answer if no other host does.
+func (g *Gate) running(ctx context.Context, prefixes []string, recent []mirror.Planned, role progress.Role, neighbours []fillState) (differs map[string]record.Version, known bool, err error) {
 	hosts := slices.DeleteFunc(g.Peers(), func(p p2p.PeerStatus) bool { return !p.Member })
 	slices.SortFunc(hosts, func(a, b p2p.PeerStatus) int { // the last step first: it keeps the old files longest
 		x, y := g.place(a.Peer), g.place(b.Peer)
@@ -77,7 +85,7 @@ func (g *Gate) running(ctx context.Context, prefixes []string, role progress.Rol
 		var all sync.WaitGroup
 		for _, host := range some {
 			all.Go(func() {
-				behind, answer := g.askRunning(ctx, host.Peer, prefixes)
+				behind, answer := g.askRunning(ctx, host.Peer, prefixes, recent)
 				mu.Lock()
 				defer mu.Unlock()
 				note(host.Peer, answer, behind)
@@ -252,12 +260,14 @@ func (g *Gate) readableBy(host record.PublicKey, prefixes []string) []string {
 }
 
 // askRunning asks one host what it runs, and returns the values that it holds back. The answer is nil if it gives none.
-func (g *Gate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string) ([]mirror.Planned, *apiv1.FillAnswer) {
+func (g *Gate) askRunning(ctx context.Context, host record.PublicKey, prefixes []string, recent []mirror.Planned) ([]mirror.Planned, *apiv1.FillAnswer) {
 	readable := g.readableBy(host, prefixes)
 	if len(readable) == 0 {
 		return nil, nil
 	}
-	answer := g.askFill(ctx, host, g.fillQuestion(readable))
+	question := g.fillQuestion(readable)
+	question.Recent = g.recentFor(host, recent)
+	answer := g.askFill(ctx, host, question)
 	if answer.GetPartial() { // that host may have missed the news of a stop
 		var err error
 		answer, err = g.memory.withStop(g.Store, answer, g.fillQuestion(prefixes), func(string) bool { return true })
@@ -275,11 +285,20 @@ func (g *Gate) askRunning(ctx context.Context, host record.PublicKey, prefixes [
 // AnswerFill implements hostquestion.Waves. It says nothing about paths that the member may not read.
 func (h *Host) AnswerFill(asker record.PublicKey, q *apiv1.FillQuestion) *apiv1.FillAnswer {
 	cannotSay := &apiv1.FillAnswer{Kind: apiv1.FillAnswer_KIND_CANNOT_SAY}
-	if max(len(q.GetPrefixes()), len(q.GetUsesOf())) > state.MaxPaths {
+	if max(len(q.GetPrefixes()), len(q.GetUsesOf()), len(q.GetRecent())) > state.MaxPaths {
 		return cannotSay
 	}
 	mayRead := h.ReadableForAsker(asker)
-	witnesses, err := h.witnessesFor(q, mayRead)
+	h.fromOtherHost(q.GetRecent())
+	recent, err := state.WaitingOf(q.GetRecent())
+	if err != nil {
+		return cannotSay
+	}
+	mirrors, complete, err := h.alikeBefore(q.GetWaves(), recent)
+	if err != nil || !complete {
+		return cannotSay
+	}
+	witnesses, err := h.witnessesFor(mirrors, q, mayRead)
 	if err != nil { // the agent stops
 		return cannotSay
 	}
@@ -292,10 +311,9 @@ func (h *Host) AnswerFill(asker record.PublicKey, q *apiv1.FillQuestion) *apiv1.
 	return answer
 }
 
-// witnessesFor returns the mirrors that answer running. A template that a stopped change has not altered is none, unless it holds something
-// back: its last good text has the newest values, but no command has seen them.
-func (h *Host) witnessesFor(q *apiv1.FillQuestion, mayRead func(path string) bool) ([]fillState, error) {
-	mirrors := h.alikeForFill(q.GetWaves())
+// witnessesFor returns those of some mirrors that answer running. A template that a stopped change has not altered is none, unless it
+// holds something back: its last good text has the newest values, but no command has seen them.
+func (h *Host) witnessesFor(mirrors []fillState, q *apiv1.FillQuestion, mayRead func(path string) bool) ([]fillState, error) {
 	if err := h.addFiles(mirrors, q, mayRead); err != nil {
 		return nil, err
 	}

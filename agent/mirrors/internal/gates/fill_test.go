@@ -101,7 +101,7 @@ func TestG14_MirrorOfAPartDoesNotVouchForAStoppedChange(t *testing.T) {
 			gate.memory.noteStop(stopped, c.askerKnows)
 			witness.memory.noteStop(stopped, c.witnessKnows)
 
-			differs, known, err := gate.running(t.Context(), []string{"/app"}, roleOf(gate.Tests, ""), nil)
+			differs, known, err := gate.running(t.Context(), []string{"/app"}, nil, roleOf(gate.Tests, ""), nil)
 			if _, withheld := differs[site]; known != c.known || (err == nil) != c.known || withheld != c.holds {
 				t.Errorf("%s: differs %v, known %t, error %v", name, differs, known, err)
 			}

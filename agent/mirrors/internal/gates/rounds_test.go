@@ -50,7 +50,7 @@ func TestFirstFillAsksNoMoreHostsThanNeededWhileTheyAreSlow(t *testing.T) {
 				return nil, ctx.Err()
 			}
 			gate := New(o, filepath.Join(t.TempDir(), "waves")).NewGate("", state.WaveSettings{Steps: wave.Steps{"1", "all"}})
-			_, known, err := gate.running(t.Context(), []string{"/app"}, roleOf(gate.Tests, ""), nil)
+			_, known, err := gate.running(t.Context(), []string{"/app"}, nil, roleOf(gate.Tests, ""), nil)
 			if err != nil || known != (answering > 0) || asked.Load() != want {
 				t.Errorf("%d hosts answer: %d were asked, known is %t, error %v", answering, asked.Load(), known, err)
 			}

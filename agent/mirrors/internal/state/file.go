@@ -7,6 +7,7 @@ import (
 	"syncagent/agent/kv"
 	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
+	"syncagent/internal/record"
 	"syncagent/sync/mirror"
 )
 
@@ -27,6 +28,16 @@ func (f *File) Live() string {
 		return cmp.Or(f.InOldText, api.UnknownFile)
 	}
 	return cmp.Or(kv.VersionText(f.Version), api.NoFile)
+}
+
+// LiveVersion is Live as a version, which is zero for no file.
+func (f *File) LiveVersion() (v record.Version, known bool) {
+	live := f.Live()
+	if live == api.NoFile {
+		return v, true
+	}
+	v, _, err := record.ParseVersion(live)
+	return v, err == nil
 }
 
 // NotFollowing returns the state of any file of a mirror that does not run.

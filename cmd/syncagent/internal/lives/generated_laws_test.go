@@ -296,8 +296,6 @@ func (h *history) notBack(a *app, d *deploy, takenBack bool) string {
 		h.seen.add("no law applies", "the way back on a host that is off")
 	case h.wasEdited(a, now, now): // the files show the operator's edit, whatever the deploy has done
 		h.seen.add("no law applies", "the way back of files that were just edited")
-	case !d.isRollout() && d.began <= a.node.joined && a.node.joined <= d.began+time.Second:
-		h.excuse(joinedAtOnce)
 	case takenBack && is(networkCut.is):
 		h.excuse(keepsNewFiles)
 	case takenBack && a.isTemplate() && h.hasRefusedText(a, want, has, d.began):

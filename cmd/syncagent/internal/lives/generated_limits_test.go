@@ -60,8 +60,6 @@ var (
 		"If two rollouts of one prefix start together, one runs, and the other fails before it changes any file")
 	writtenMeanwhile = stated("a deploy failed because its path was written meanwhile",
 		"somebody may have written one of its paths in the meantime")
-	joinedAtOnce = stated("a host joined before the others had noticed a write",
-		"A new host that starts within a second of a write may get it untested")
 	wronglyBlamed = stated("an application recovered during a rollback, so a good change stayed stopped",
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
 	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads",

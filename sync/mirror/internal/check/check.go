@@ -122,6 +122,8 @@ type Outcome struct {
 	trigger.Result
 	// UsedStaged says that the check has looked at $SYNCAGENT_STAGED. Any other check may have asked a daemon, which sees the old files.
 	UsedStaged bool
+	// NamesStaged says that the command or one of its scripts names that variable.
+	NamesStaged bool
 	// NoView says why the change could not be shown to the check. Then there is no Result.
 	NoView error
 }
@@ -149,7 +151,7 @@ func (j *Job) Staged(ctx context.Context, c *Change) (Outcome, error) {
 			return Outcome{}, err
 		}
 	}
-	var o Outcome
+	o := Outcome{NamesStaged: names}
 	if slices.ContainsFunc(texts, j.compares) {
 		o.Result = j.besideLive(ctx, c.View, s.staged())
 	} else {

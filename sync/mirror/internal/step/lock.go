@@ -43,6 +43,9 @@ func (s *Stepper) IsUrgent() bool {
 	return s.step.forced || s.fills || s.plan.urgent || slices.ContainsFunc(s.step.items, takesBack)
 }
 
+// GaveWay notes that the step under way has stopped waiting for the lock.
+func (s *Stepper) GaveWay() { s.now.FillWaited = s.fills }
+
 // SkipsCheck reports whether the command after a forced change of a file runs whatever the check would say: an operator has confirmed
 // the change, or the application must drop a value that has expired or was revoked.
 func (s *Stepper) SkipsCheck(path string) bool { return s.plan.confirmed || s.IsVoid(path) }

@@ -21,7 +21,7 @@ import (
 //	do not, and a change is known to be stopped   its last good files
 //	do not, and no stop is known                  the state of the source
 
-// newsTime is how long other hosts may need to receive a write and to report that it waits. Until then they seem to run it.
+// newsTime is how long other hosts may need to receive a write and to report that it waits. Until then, those of 0.10.0 seem to run it.
 const newsTime = 2 * time.Second
 
 // Choice is what FollowOthers has chosen. The zero value is the state of the source, which other hosts run.

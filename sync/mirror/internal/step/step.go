@@ -92,6 +92,7 @@ type Standing struct {
 	Pinned     bool      // the desired files are not those of the source, see fill.go
 	FillHeld   string    // why the first fill waits for its turn; empty: it does not
 	Unsure     bool      // with FillHeld: the source may show a stopped change, and only a confirmation lets it through
+	FillWaited bool      // the first fill has given way while it waited for the restart lock
 	Choice     Choice    // see once.go
 }
 
