@@ -80,6 +80,8 @@ type Item struct {
 	Registration bool
 	// Recognised is set for a value that is private only because it has a key: see filemode.Decision.
 	Recognised bool
+	// Reload is set for a value that was put with Op.Reload.
+	Reload bool
 	// Repeats is for callers that keep files of what rollouts change, see package rollout: files of hosts that took the rollout
 	// have this value already. The store never sets it.
 	Repeats bool

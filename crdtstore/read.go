@@ -241,7 +241,8 @@ func (n *Snapshot) itemFrom(s *view.Slot, c view.Content, value bool) Item {
 		Deleted: c.IsStub || c.Kind == record.KindDelete || c.Expired(n.now),
 	}
 	item.Registration = !item.Deleted && c.IsRegistration()
-	item.Recognised = c.IsRecognised()
+	marks := c.Marks()
+	item.Recognised, item.Reload = marks.Recognised, marks.Reload
 	if l, large := c.Chunks(); large && !item.Deleted {
 		item.Chunks, item.Partial = l.Chunks, !n.s.chunks.Has(s.PathKey(), l.Chunks...)
 	} else if value && !item.Deleted {

@@ -83,6 +83,9 @@ func Expiry(r *apiv1.PutRequest, now time.Time) (time.Time, error) {
 	default:
 		return t, nil
 	}
+	if r.GetReload() { // mirrors would take it for a renewal
+		return t, Errorf(CodeBadRequest, "a value that expires cannot force a reload")
+	}
 	if !t.After(now) {
 		return t, Errorf(CodeBadRequest, "expiry must lie in the future")
 	}

@@ -12,7 +12,7 @@ import (
 
 // OpOfPut checks a put request and converts it to an operation of the store.
 func OpOfPut(r *apiv1.PutRequest, now time.Time) (crdtstore.Op, error) {
-	op := crdtstore.Op{Path: r.GetPath(), Value: r.GetValue(), Narrow: r.GetNarrow(), Past: r.GetPast()}
+	op := crdtstore.Op{Path: r.GetPath(), Value: r.GetValue(), Narrow: r.GetNarrow(), Past: r.GetPast(), Reload: r.GetReload()}
 	if err := CheckWritable(op.Path); err != nil {
 		return op, err
 	}

@@ -69,7 +69,7 @@ func (l *Labels) Entry(i *crdtstore.Item) *apiv1.Entry {
 		Repeats: i.Repeats,
 		Renewed: renewed,
 	}
-	e.Registration, e.Recognised = i.Registration, i.Recognised
+	e.Registration, e.Recognised, e.Reload = i.Registration, i.Recognised, i.Reload
 	if i.Chunks != nil {
 		e.Large, e.LargeId = true, largeID(i)
 	}

@@ -78,6 +78,7 @@ func (s Source) agent() transport {
 func fileOf(e *apiv1.Entry) (f mirror.File, err error) {
 	f = mirror.File{Path: e.GetPath(), Mode: uint16(e.GetMode() & record.MaxMode), Size: e.GetSize(), Repeats: e.GetRepeats()}
 	f.Expires, f.Renewed, f.Recognised = timeOf(e.GetExpires()), e.GetRenewed() != nil, e.GetRecognised()
+	f.Reload = e.GetReload()
 	if e.GetVersion() == "" {
 		return f, nil
 	}

@@ -47,7 +47,7 @@ func newAgentReader(ctx context.Context, s Source) *agentReader {
 func valueOf(f mirror.File, text []byte) template.Value {
 	return template.Value{
 		Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text),
-		Expires: !f.Expires.IsZero(), ExpiresAt: f.Expires, Renewed: f.Renewed,
+		Expires: !f.Expires.IsZero(), ExpiresAt: f.Expires, Renewed: f.Renewed, Reload: f.Reload,
 	}
 }
 

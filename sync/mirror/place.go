@@ -212,11 +212,12 @@ func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial boo
 	var files []staged
 	pool := fsys.NewSyncPool(len(items))
 	gone, err := pl.fetcher.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {
-		got, err := pl.stageFile(i, r, pool, onTrial)
+		reloads := f.Reload && isOwn(i) && f.Version.HLC > i.Base.Version.HLC
+		got, err := pl.stageFile(i, r, pool, onTrial, reloads)
 		if err != nil {
 			return pl.todo.fail(i.Path, err)
 		}
-		got.seen = (f.Repeats || i.WasThere()) && got.temp == ""
+		got.seen = (f.Repeats || i.WasThere() || i.Base.OutlastsReload(f.Version)) && got.temp == ""
 		files = append(files, got)
 		return nil
 	})
@@ -265,9 +266,9 @@ func (pl *placer) dropIncompleteWrites(files []staged, gone map[string]plan.Item
 	return stay, nil
 }
 
-// stageFile writes one file beside its target, unless the target is the same already. It keeps its temporary name, so that a program
-// which reads all subdirectories does not load it.
-func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTrial bool) (staged, error) {
+// stageFile writes one file beside its target, unless the target is the same already and no reload is forced. It keeps its temporary
+// name, so that a program which reads all subdirectories does not load it.
+func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTrial, reloads bool) (staged, error) {
 	at := i.Path
 	if pl.o.allOrNothing() {
 		at = layout.NextDir + "/" + i.Path
@@ -301,7 +302,7 @@ func (pl *placer) stageFile(i plan.Item, r io.Reader, pool *fsys.SyncPool, onTri
 	if i.StaysClosed { // the next plan finds the chmod, and publishes it on top of this version
 		b.Mode |= 0o004
 	}
-	if pl.inPlace(i, b, onTrial) {
+	if !reloads && pl.inPlace(i, b, onTrial) {
 		_ = f.Close() // it is removed
 		pl.setModTime(i)
 		return staged{item: i, base: b}, pl.dir.top.Discard(temp)

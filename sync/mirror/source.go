@@ -29,6 +29,9 @@ type File struct {
 	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,
 	// so no trigger runs.
 	Repeats bool
+	// Reload is set by Fetch for a version that replaces the file of an earlier one even if that has the same content, so that the check,
+	// the commands and the probe run.
+	Reload bool
 	// Fault, only for Options.File, says why the content is out of date. The mirror writes the file, and reports that as a problem.
 	Fault string
 	// MadeOf is set by a Composer: the values in the file, as Values.String returns them.

@@ -20,7 +20,9 @@ func (s *Source) noteAltered(next *rendering) {
 	if s.altered == nil || len(s.altered) > most {
 		s.altered = map[string]bool{}
 	}
+	was, is := s.last.file.Version, next.file.Version
+	forcesReload := is.HLC > was.HLC
 	for path := range changesOf(s.last.Used.versions, next.Used.versions) {
-		s.altered[path] = next.file.Version != s.last.file.Version
+		s.altered[path] = is.Write != was.Write || forcesReload
 	}
 }

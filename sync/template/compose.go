@@ -186,7 +186,7 @@ func (r earlierReader) read(versions map[string]record.Version, fn func(Value) e
 			return err
 		}
 		left--
-		r.fetched[f.Path] = Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text)}
+		r.fetched[f.Path] = Value{Path: f.Path, Version: f.Version, Mode: f.Mode, Text: string(text), Reload: f.Reload}
 		return fn(r.fetched[f.Path])
 	})
 	if err == nil && left > 0 {

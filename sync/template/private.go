@@ -68,8 +68,8 @@ func (s *Source) wrotePrivate(text string) bool {
 		return false
 	}
 	written, _ := (*ask)()
-	private := []record.Version{versionOfText(0o600, []byte(text)), versionOfText(0o640, []byte(text))}
-	return slices.ContainsFunc(written, func(t mirror.GoodText) bool { return slices.Contains(private, t.Version) })
+	private := []record.ID{versionOfText(0o600, []byte(text)).Write, versionOfText(0o640, []byte(text)).Write}
+	return slices.ContainsFunc(written, func(t mirror.GoodText) bool { return slices.Contains(private, t.Version.Write) })
 }
 
 // howToOpen returns the remedy for the input that filemode.PrivateCause names.

@@ -287,6 +287,18 @@ func (u *Used) add(values []Value) {
 	}
 }
 
+// lastReload returns the time of the latest value that was read and forces a reload; zero if none does.
+func (u *Used) lastReload() (last record.HLC) {
+	for _, values := range slices.Concat(u.withTexts, u.withoutTexts) {
+		for _, v := range values {
+			if v.Reload {
+				last = max(last, v.Version.HLC)
+			}
+		}
+	}
+	return last
+}
+
 // read yields the values that were read, each as often as it was.
 func (u *Used) read() iter.Seq[listedValue] {
 	return func(yield func(listedValue) bool) {

@@ -365,6 +365,7 @@ func (s *Source) renamed(ctx context.Context, r *rendering) bool {
 // fileOf returns what the mirror sees.
 func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 	f := mirror.File{Path: s.o.Path, Version: s.versionOf(r), Size: int64(len(r.Text)), Mode: s.o.Mode}
+	f.Reload = f.Version.HLC != 0
 	if r.failed != nil {
 		f.Fault = r.failed.err.Error()
 	} else if r.err == nil && r.denials.first != nil {
@@ -382,7 +383,7 @@ func (s *Source) fileOf(r *rendering, edition record.Version) mirror.File {
 }
 
 // versionOf returns the version of the file. It follows from the text alone, so that a write which changes nothing in the file runs no
-// command.
+// command. Only a value that forces a reload gives it a time.
 //
 // The journals of all releases know the file by its text and a mode. An upgrade must not change that mode, so the directories of files
 // do not count for it. Nor does it matter for a private file whether the text has the content of its private values, or only their names.
@@ -390,7 +391,9 @@ func (s *Source) versionOf(r *rendering) record.Version {
 	if r.err != nil {
 		return record.Version{Write: sha256.Sum256(fmt.Appendf(nil, "failed\n%v", r.err))}
 	}
-	return versionOfText(cmp.Or(s.o.Mode, 0o644&cmp.Or(r.versionMode, r.Mode)|0o600), r.Text)
+	v := versionOfText(cmp.Or(s.o.Mode, 0o644&cmp.Or(r.versionMode, r.Mode)|0o600), r.Text)
+	v.HLC = r.Used.lastReload()
+	return v
 }
 
 func versionOfText(mode uint16, text []byte) (v record.Version) {

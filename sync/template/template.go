@@ -65,6 +65,7 @@ type Value struct {
 	Mode    uint16 // permission bits; 0: none were given
 	Text    string
 	Expires bool // it has a TTL
+	Reload  bool // it was put to force a reload
 
 	ExpiresAt time.Time // as of this reading; zero: never, or not known
 	Renewed   bool      // the TTL is known to have been renewed

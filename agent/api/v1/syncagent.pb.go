@@ -1130,7 +1130,9 @@ type Entry struct {
 	// that the path has one now, or that its last value was one.
 	Registration bool `protobuf:"varint,31,opt,name=registration,proto3" json:"registration,omitempty"`
 	// The value is private only because a private key was recognised in it. A mirror may let the group of its file read it.
-	Recognised    bool `protobuf:"varint,32,opt,name=recognised,proto3" json:"recognised,omitempty"`
+	Recognised bool `protobuf:"varint,32,opt,name=recognised,proto3" json:"recognised,omitempty"`
+	// The value was put with PutRequest.reload.
+	Reload        bool `protobuf:"varint,33,opt,name=reload,proto3" json:"reload,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1305,6 +1307,13 @@ func (x *Entry) GetRecognised() bool {
 	return false
 }
 
+func (x *Entry) GetReload() bool {
+	if x != nil {
+		return x.Reload
+	}
+	return false
+}
+
 type PutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
@@ -1331,7 +1340,9 @@ type PutRequest struct {
 	// Add the value only to the history of the path, below the version in if_version. The path still shows that version.
 	Past bool `protobuf:"varint,10,opt,name=past,proto3" json:"past,omitempty"`
 	// Beside the mode 0600 or 0700: the value gets Entry.recognised. A put that keeps the path's mode also keeps that mark.
-	Recognised    bool `protobuf:"varint,11,opt,name=recognised,proto3" json:"recognised,omitempty"`
+	Recognised bool `protobuf:"varint,11,opt,name=recognised,proto3" json:"recognised,omitempty"`
+	// Mirrors and templates take the value for a change, and run their commands, even if their files stay the same. Not with an expiry.
+	Reload        bool `protobuf:"varint,12,opt,name=reload,proto3" json:"reload,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1450,6 +1461,13 @@ func (x *PutRequest) GetPast() bool {
 func (x *PutRequest) GetRecognised() bool {
 	if x != nil {
 		return x.Recognised
+	}
+	return false
+}
+
+func (x *PutRequest) GetReload() bool {
+	if x != nil {
+		return x.Reload
 	}
 	return false
 }
@@ -16894,7 +16912,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\xcd\x04\n" +
+	"\bREAD_ALL\x10\x04\"\xe5\x04\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -16918,9 +16936,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\fregistration\x18\x1f \x01(\bR\fregistration\x12\x1e\n" +
 	"\n" +
 	"recognised\x18  \x01(\bR\n" +
-	"recognisedB\a\n" +
+	"recognised\x12\x16\n" +
+	"\x06reload\x18! \x01(\bR\x06reloadB\a\n" +
 	"\x05_modeB\b\n" +
-	"\x06_value\"\xf4\x02\n" +
+	"\x06_value\"\x8c\x03\n" +
 	"\n" +
 	"PutRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
@@ -16937,7 +16956,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	" \x01(\bR\x04past\x12\x1e\n" +
 	"\n" +
 	"recognised\x18\v \x01(\bR\n" +
-	"recognisedB\b\n" +
+	"recognised\x12\x16\n" +
+	"\x06reload\x18\f \x01(\bR\x06reloadB\b\n" +
 	"\x06expiryB\a\n" +
 	"\x05_mode\"g\n" +
 	"\rDeleteRequest\x12\x12\n" +

@@ -100,9 +100,9 @@ func (t *Turn) setMode(op *Op, made *madeEntry, p *pathState, r *view.Rules) err
 	if err := d.Refusal.Err(); err != nil {
 		return fmt.Errorf("%s: %w", op.Path, err)
 	}
-	if d.Mode != made.Mode || d.Recognised != made.IsRecognised() {
+	if d.Mode != made.Mode || d.Recognised != made.Marks().Recognised {
 		made.Mode = d.Mode
-		made.SetRecognised(d.Recognised)
+		made.SetMarks(record.Marks{Recognised: d.Recognised, Reload: op.Reload})
 		made.encode()
 	}
 	return nil

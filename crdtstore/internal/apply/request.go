@@ -35,6 +35,8 @@ type Op struct {
 	Restores bool
 	// Recognised, beside Mode, marks the value as private only because it has a key: see filemode.Decision.
 	Recognised bool
+	// Reload has mirrors run their commands for the value even if they have its bytes already.
+	Reload bool
 	// Before is set by the store, after ErrAskMode.
 	Before *filemode.Before
 	// Past adds the value to the path's history alone, just below the version in IfVersion. It is for the only operation of a write.
@@ -153,8 +155,8 @@ func (l *Loop) entry(op *Op) (*record.Entry, error) {
 	if op.Registration {
 		e.MarkRegistration()
 	}
-	if op.Recognised {
-		e.SetRecognised(true)
+	if op.Recognised || op.Reload {
+		e.SetMarks(record.Marks{Recognised: op.Recognised, Reload: op.Reload})
 	}
 	return e, nil
 }

@@ -55,7 +55,7 @@ type Slot struct {
 	Expires uint64
 	Chunks  []record.ID // of the value, nil if it is not chunked
 
-	Recognised bool // see record.Entry.IsRecognised
+	Recognised bool // see record.Marks
 
 	// Hidden is the agent time at which this agent stopped showing the slot, Unix milliseconds. It has a row of its own, which is read
 	// only before the entry is dropped. 0: not known.
@@ -119,7 +119,7 @@ func (s *Slot) isTombstone() bool {
 // Describe notes what the entry says. A stub has no value, and so no chunks.
 func (s *Slot) Describe(e *record.Entry) {
 	s.Known, s.Path, s.Kind, s.Mode, s.Expires = true, e.Path, e.Kind, e.Mode, e.Expires
-	s.Recognised = e.IsRecognised()
+	s.Recognised = e.Marks().Recognised
 	if l, ok := e.Chunks(); ok {
 		s.Chunks, s.Chunked = l.Chunks, true
 	}

@@ -75,7 +75,8 @@ func skippedBy(store staging.Store, change []mirror.Planned) (skipped []mirror.P
 	return skipped, nil
 }
 
-// onlyRepeats reports whether all values of a change equal those that the mirror has; false if the store cannot tell any more.
+// onlyRepeats reports whether all values of a change equal those that the mirror has, and force no reload; false if the store cannot
+// tell any more.
 func onlyRepeats(store staging.Store, change []mirror.Planned) bool {
 	snap, err := store.Snapshot()
 	if err != nil {
@@ -88,7 +89,7 @@ func onlyRepeats(store staging.Store, change []mirror.Planned) bool {
 			return false
 		}
 		next, err := snap.Version(p.Path, p.Version)
-		if err != nil || next.Deleted || next.Mode != had.Mode || next.Size != had.Size {
+		if err != nil || next.Deleted || next.Reload || next.Mode != had.Mode || next.Size != had.Size {
 			return false
 		}
 		if !bytes.Equal(next.Value, had.Value) || !slices.Equal(next.Chunks, had.Chunks) {

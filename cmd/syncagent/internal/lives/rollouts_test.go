@@ -89,17 +89,17 @@ func TestWaitOutlastsARolloutBesideIt(t *testing.T) {
 	})
 }
 
-func TestWaitDoesNotSayThatHostsHaveReloadedAnOverwrittenValue(t *testing.T) {
+func TestWaitDoesNotSayThatHostsHaveAppliedAnOverwrittenValue(t *testing.T) {
 	withMixedFleet(t, alike("web", 3, webConf), "web", func(f *mixedFleet) {
 		put := func(text string) <-chan result {
 			return f.depot.begin(f.depot, "put", "/config/web/conf", text, "--wait", "all", "--for", "triggered", "--timeout", "1m")
 		}
 		first := put("good 7\n")
 		time.Sleep(2 * time.Second)
-		if r := <-put("good 8\n"); !strings.Contains(r.stderr, "3 hosts have reloaded") {
+		if r := <-put("good 8\n"); !strings.Contains(r.stderr, "3 hosts have applied") {
 			f.t.Error(r)
 		}
-		if r := <-first; r.code != cli.ExitOK || strings.Contains(r.stderr, "reloaded") || !strings.Contains(r.stderr, "a later write") {
+		if r := <-first; r.code != cli.ExitOK || strings.Contains(r.stderr, "applied") || !strings.Contains(r.stderr, "a later write") {
 			f.t.Error(r)
 		}
 	})

@@ -25,7 +25,7 @@ import (
 type putOptions struct {
 	writer.Options
 	mode, ttl, ifVersion string
-	ifAbsent             bool
+	ifAbsent, reload     bool
 	modes                batch.ModeFlags
 }
 
@@ -56,9 +56,11 @@ for secrets: other users of the host can see the arguments of a process.`,
 	f.StringVar(&o.ttl, "ttl", "", "expire after `D`, such as 90s, 12h or 30d")
 	f.StringVar(&o.ifVersion, "if-version", "", "write only if the current version on this agent is `V`")
 	f.BoolVar(&o.ifAbsent, "if-absent", false, "write only if the path does not exist on this agent")
+	f.BoolVar(&o.reload, "reload", false, "have mirrors and templates run their commands even if their files stay the same")
 	o.AddKeyFlag(cmd)
 	o.AddWaitFlags(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("if-version", "if-absent")
+	cmd.MarkFlagsMutuallyExclusive("reload", "ttl")
 	return cmd
 }
 
@@ -81,7 +83,7 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 	if selfpath.In(path) {
 		env.Warn("put takes %s literally: write the name that `syncagent hosts` shows for the host instead", selfpath.Word)
 	}
-	r := &apiv1.PutRequest{Path: path, IfAbsent: o.ifAbsent}
+	r := &apiv1.PutRequest{Path: path, IfAbsent: o.ifAbsent, Reload: o.reload}
 	if err := setMode(r, o.mode); err != nil {
 		return err
 	}

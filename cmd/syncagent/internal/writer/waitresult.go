@@ -22,10 +22,8 @@ type result struct {
 }
 
 type hostResult struct {
-	reached  bool // it has brought some part of the paths to the stage
-	behind   bool // it was not seen to do so with another part, since enough others had
-	reloaded bool // a command has run there for a write of this one
-	silent   bool // it has not said whether one has
+	reached bool // it has brought some part of the paths to the stage
+	behind  bool // it was not seen to do so with another part, since enough others had
 }
 
 // add takes the answer about one part of the paths. With named hosts, only these count. Written tells new versions from those that the
@@ -43,8 +41,6 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 		switch {
 		case slices.Contains(r.GetStored(), h.GetName()):
 			its.reached = true
-			its.reloaded = its.reloaded || (written && h.GetActivity().GetReloads())
-			its.silent = its.silent || (written && h.GetActivity() == nil)
 		case !h.GetUnmirrored():
 			its.behind = true
 		}
@@ -63,18 +59,13 @@ func (res *result) noteLater(r *apiv1.WaitResponse, write string) {
 	res.overwritten = res.overwritten || slices.ContainsFunc(r.GetHosts(), isLater)
 }
 
-// text is empty if no host was seen to reach the stage.
+// text is empty if no host was seen to reach the stage. It never says that a host has reloaded: a host whose files stay the same reaches
+// every stage without a command.
 func (res *result) text(stage apiv1.Stage) string {
-	reached, reloaded, unknown := 0, 0, false
+	reached := 0
 	for _, h := range res.hosts {
-		if !h.reached || h.behind {
-			continue
-		}
-		reached++
-		if h.reloaded {
-			reloaded++
-		} else if h.silent {
-			unknown = true
+		if h.reached && !h.behind {
+			reached++
 		}
 	}
 	switch {
@@ -86,12 +77,8 @@ func (res *result) text(stage apiv1.Stage) string {
 		return "a later write has replaced the change or a part of it: " + hostsHave(reached) + " one or the other"
 	case stage == apiv1.Stage_STAGE_STORED:
 		return hostsHave(reached) + " stored the change"
-	case stage == apiv1.Stage_STAGE_MIRRORED, reloaded == 0, unknown:
-		return hostsHave(reached) + " applied the change"
-	case reloaded == reached:
-		return hostsHave(reached) + " reloaded"
 	}
-	return hostsHave(reached) + " applied the change, and " + hostsHave(reloaded) + " reloaded"
+	return hostsHave(reached) + " applied the change"
 }
 
 func hostsHave(n int) string {

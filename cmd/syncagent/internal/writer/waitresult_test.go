@@ -10,16 +10,13 @@ import (
 )
 
 func TestResultClaimsOnlyWhatWasSeen(t *testing.T) {
-	// A part has a letter for each host: it has reloaded, has the files, has them with an older release, is behind, or has no mirror.
+	// A part has a letter for each host: it has the files and a command, has only the files, is behind, or has no mirror.
 	answer := func(part string) *apiv1.WaitResponse {
 		r := &apiv1.WaitResponse{}
 		for i, is := range part {
 			name := string(rune('a' + i))
 			r.Hosts = append(r.Hosts, &apiv1.HostProgress{Name: name, PeerId: name, Unmirrored: is == '-', Activity: &apiv1.MirrorActivity{Reloads: is == 'r'}})
-			if is == 'o' {
-				r.Hosts[i].Activity = nil
-			}
-			if strings.ContainsRune("rfo", is) {
+			if strings.ContainsRune("rf", is) {
 				r.Stored = append(r.Stored, name)
 			}
 		}
@@ -31,12 +28,10 @@ func TestResultClaimsOnlyWhatWasSeen(t *testing.T) {
 		written bool
 		want    string
 	}{
-		{"rrr-", nil, true, "3 hosts have reloaded"},
-		{"rrr", []string{"b"}, true, "1 host has reloaded"},
-		{"rrf", nil, true, "3 hosts have applied the change, and 2 hosts have reloaded"},
-		{"rro", nil, true, "3 hosts have applied the change"},
+		{"rrr-", nil, true, "3 hosts have applied the change"},
+		{"rrr", []string{"b"}, true, "1 host has applied the change"},
 		{"ff", nil, true, "2 hosts have applied the change"},
-		{"rrb r-r", nil, true, "2 hosts have reloaded"},
+		{"rrb r-r", nil, true, "2 hosts have applied the change"},
 		{"rr", nil, false, "nothing has changed, and 2 hosts have the values"},
 		{"--", nil, true, ""},
 	} {

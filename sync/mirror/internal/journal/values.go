@@ -53,7 +53,8 @@ func (all *changes) noteText(values []string, before, after plan.Base) {
 	if len(values) == 0 || before.MadeOf == "" {
 		return
 	}
-	if before.Version != after.Version || before.Hash != after.Hash {
+	isOtherText := before.Version != after.Version && !before.OutlastsReload(after.Version)
+	if isOtherText || before.Hash != after.Hash {
 		for _, path := range values {
 			delete(all.sameText, path)
 		}

@@ -58,6 +58,12 @@ func (b *Base) Written() record.Version {
 	return b.Version
 }
 
+// OutlastsReload reports whether a version of a template's file has the text of the base, and lacks only its forced reload. The value
+// that forced it was replaced then, which changes nothing in the file.
+func (b *Base) OutlastsReload(next record.Version) bool {
+	return next.Write == b.Version.Write && next.HLC < b.Version.HLC
+}
+
 // Hash is the SHA-256 of a file's content.
 type Hash [sha256.Size]byte
 

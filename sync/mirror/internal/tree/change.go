@@ -33,7 +33,7 @@ func (t *Tree) Stage(temp string, w plan.Desired, r io.Reader) (f fsys.File, b p
 	if err == nil {
 		err = fsys.SetAttrs(f, t.owner, t.group, w.Mode)
 	}
-	if err == nil && w.Version.HLC != 0 { // a template's version has no time
+	if err == nil && w.Version.HLC != 0 { // a template's version has a time only after a forced reload
 		err = d.Touch(layout.Name(temp), w.Version.HLC.Time())
 	}
 	if err != nil {
