@@ -91,13 +91,15 @@ func publicMode(file string) (fs.FileMode, bool) {
 	return info.Mode().Perm(), info.Mode().IsRegular() && !filemode.KeepsOthersOut(info.Mode())
 }
 
-// checkServiceMode refuses a service whose file cannot get a right mode. After any other failure the service starts, and says why.
-func checkServiceMode(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) error {
+// tryTemplate renders the template of a new service, and reports whether it has to wait for values. It refuses a service whose file
+// cannot get a right mode. After any other failure the service starts, and says why.
+func tryTemplate(ctx context.Context, env *cli.Env, t *config.TemplateConfig, store mirrors.Source, file string) (lacksValues bool, _ error) {
 	ctx, cancel := env.WithShortTimeout(ctx)
 	defer cancel()
 	_, err := mirrors.TemplateSource(t, file, store).Render(ctx)
 	if errors.Is(err, template.ErrMode) {
-		return api.Errorf(api.CodePrecondition, "%w", err)
+		return false, api.Errorf(api.CodePrecondition, "%w", err)
 	}
-	return nil
+	_, missing := errors.AsType[*template.MissingError](err)
+	return missing || errors.Is(err, mirror.ErrDenied) || checkRendering(ctx, env, t, store) != nil, nil
 }

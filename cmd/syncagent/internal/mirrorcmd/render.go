@@ -242,7 +242,9 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		warnOfVariables(ctx, env, m.Template(), f.service)
 	}
 	if f.service != "" {
-		if err := checkServiceMode(ctx, env, t, store, m.Template().Path()); err != nil {
+		target := claim{path: m.Template().Path()}
+		target.lacksValues, err = tryTemplate(ctx, env, t, store, target.path)
+		if err != nil {
 			return err
 		}
 		if !selfpath.In(file) { // else the service keeps it, and follows the name
@@ -254,7 +256,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 				return cli.ReadFailure("template", from, err)
 			}
 		}
-		return startService(env, f.fileFlags, t, host, from, file, claim{path: m.Template().Path()})
+		return startService(env, f.fileFlags, t, host, from, file, target)
 	}
 	file = m.Template().Path()
 	ctx, cancel := env.WithStreamTimeout(ctx)

@@ -91,7 +91,7 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 	}
 	s.From = host.expand(s.From)
 	s.To = host.expand(s.To)
-	return noteService(cmd, env, &s, settings.Entry, target.path)
+	return noteService(cmd, env, &s, settings.Entry, target)
 }
 
 // stateOfService returns the state directory of the mirror service with these arguments; empty if this user sees no such service.

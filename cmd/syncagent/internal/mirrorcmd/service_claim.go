@@ -23,6 +23,8 @@ type claim struct {
 	path      string
 	directory bool // else it is one file, which shares its directory
 	grows     bool // the service exists, and has had only one file there
+
+	lacksValues bool // the file is that of a template whose values this host does not have yet
 }
 
 // check refuses a claim that would halt another mirror, now or at its next start. Known are the mirrors in the status of the agent, which

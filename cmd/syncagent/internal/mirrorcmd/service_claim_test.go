@@ -11,7 +11,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/internal/alarmcode"
 	"syncagent/internal/sys/safepath"
 	"syncagent/internal/text/lazyregexp"
 )
@@ -93,16 +92,6 @@ func TestServicePrintsTheFailureOfItsFirstCommand(t *testing.T) {
 		ended, err := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, &stderr), &unit.Service{}, m, []*apiv1.Trigger{tc.trigger}, true)
 		if ended != (tc.says != "") || !strings.Contains(stderr.String(), tc.says) || (err != nil) != (name == "failed") {
 			t.Errorf("%s: %t, %v, %s", name, ended, err, &stderr)
-		}
-	}
-}
-
-func TestServiceFailsIfItsFirstFilesAreRefused(t *testing.T) {
-	for why, fails := range map[string]bool{alarmcode.CauseRefused: true, alarmcode.CauseDrifted: false} {
-		m := &apiv1.Mirror{State: "incomplete", Cause: why, Verdict: &apiv1.Verdict{Result: apiv1.Verdict_RESULT_PASSED}}
-		ended, err := noteOutcome(cli.NewEnv(t.Context(), nil, io.Discard, io.Discard), &unit.Service{}, m, nil, false)
-		if !ended || (err != nil) != fails {
-			t.Errorf("%s: %t, %v", why, ended, err)
 		}
 	}
 }

@@ -24,14 +24,16 @@ import (
 const (
 	reportWait  = 3 * time.Second // a service reports at least every second
 	statusEvery = 100 * time.Millisecond
+	longSplay   = time.Minute // the command waits for a splay of up to this
 )
 
-// noteService says how a service is that cmd has just started, and what has become of its first commands. Target is its directory or file.
-// If one of them fails, so does this one, although the service stays installed and tries again.
-func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spec.Entry, target string) error {
+// noteService says how a service is that cmd has just started, and what has become of its first commands. It fails if the service
+// cannot write its files or one of those commands fails, although the service stays installed and tries again.
+func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spec.Entry, target claim) error {
 	ctx, start := cmd.Context(), time.Now()
 	given := cmd.Flags().Changed
-	awaitsCommand := (given("on-change") || given("triggers-dir") || given("probe")) && !given("splay")
+	hasCommand := given("on-change") || given("triggers-dir") || given("probe")
+	awaitsCommand := hasCommand && time.Duration(changeOf(settings).Splay) <= longSplay
 	commandTime, probing := timeOfCommands(settings), false
 	for {
 		r, err := cli.Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
@@ -42,8 +44,12 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spe
 			env.Warn("%s runs, but leaves %s as it is for now: %s", s.Unit(), s.To, firstsync.Cause)
 			return nil
 		}
-		m, limit := runningAt(r, target), reportWait
+		m, limit := runningAt(r, target.path), reportWait
 		if m != nil {
+			if isExcused(m, target) {
+				env.Warn("%s runs, but is %s: %s", s.Unit(), m.GetState(), m.GetLastError())
+				return nil
+			}
 			known, err := noteOutcome(env, s, m, ownTriggers(cmd, r, m), awaitsCommand)
 			if known {
 				return err
@@ -71,25 +77,38 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spe
 	}
 }
 
+// isExcused reports whether the files of a service differ from the store through no fault of the service: its template waits for values,
+// another host has stopped the change, or the settings let local edits stay.
+func isExcused(m *apiv1.Mirror, target claim) bool {
+	switch m.GetCause() {
+	case alarmcode.CauseStopped, alarmcode.CauseDrifted:
+		return true
+	case alarmcode.CauseUnrendered:
+		return target.lacksValues
+	}
+	return false
+}
+
+func changeOf(settings spec.Entry) spec.ChangeConfig {
+	if t, isTemplate := settings.(*spec.Template); isTemplate {
+		return t.ChangeConfig
+	}
+	return settings.(*spec.Mirror).ChangeConfig
+}
+
 // timeOfCommands returns how long the commands of a service may take, by their settings, until its first change has passed or is taken
-// back. With a splay, only the check counts.
+// back. With a long splay, only the check counts.
 func timeOfCommands(settings spec.Entry) (all time.Duration) {
-	var change spec.ChangeConfig
+	change := changeOf(settings)
 	var triggers []trigger.Spec
-	switch entry := settings.(type) {
-	case *spec.Template:
-		change = entry.ChangeConfig
-	case *spec.Mirror:
-		change = entry.ChangeConfig
-		if entry.TriggersDir != "" {
-			triggers, _ = trigger.Load(entry.TriggersDir) // the invalid ones have been named
-		}
+	if m, isMirror := settings.(*spec.Mirror); isMirror && m.TriggersDir != "" {
+		triggers, _ = trigger.Load(m.TriggersDir) // the invalid ones have been named
 	}
 	timeout := cmp.Or(time.Duration(change.Timeout), trigger.DefaultTimeout)
 	if len(change.Check) > 0 {
 		all += 2 * timeout // before and after the files are in place
 	}
-	if change.Splay > 0 {
+	if time.Duration(change.Splay) > longSplay {
 		return all
 	}
 	var loading time.Duration
@@ -106,7 +125,7 @@ func timeOfCommands(settings spec.Entry) (all time.Duration) {
 	if change.Rollback || len(change.Probe) > 0 {
 		loading *= 2 // after a failure, they run for the old files too
 	}
-	return all + loading
+	return all + time.Duration(change.Splay) + loading
 }
 
 // runningAt returns the mirror of a directory or file; nil if none runs.
@@ -134,7 +153,7 @@ func ownTriggers(cmd *cobra.Command, status *apiv1.StatusResponse, m *apiv1.Mirr
 	})
 }
 
-// noteOutcome prints the state of a service, and returns the failure of its command. It prints nothing while the service is on its way.
+// noteOutcome prints the state of a service, and returns its failure. It prints nothing while the service is on its way.
 func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*apiv1.Trigger, awaitsCommand bool) (known bool, failure error) {
 	state, verdict := mirror.State(m.GetState()), m.GetVerdict()
 	refused := verdict.GetResult() == apiv1.Verdict_RESULT_REFUSED
@@ -142,12 +161,9 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 	switch {
 	case state == mirror.StateStarting, state == mirror.StateSyncing:
 		return false, nil
-	case state != mirror.StateOK && (refused || m.GetCause() == alarmcode.CauseRefused): // the verdict is only about files in place
-		noteOutput(env, m.GetLastOutput())
-		return true, commandFails("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 	case state != mirror.StateOK:
-		env.Warn("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 		noteOutput(env, m.GetLastOutput())
+		return true, serviceFails("%s runs, but is %s: %s", s.Unit(), state, m.GetLastError())
 	case awaitsCommand && (unrun || verdict.GetResult() == apiv1.Verdict_RESULT_OPEN):
 		return false, nil
 	case refused && !unrun: // else it is about the earlier command
@@ -157,21 +173,23 @@ func noteOutcome(env *cli.Env, s *unit.Service, m *apiv1.Mirror, triggers []*api
 				noteOutput(env, t.GetLastOutput())
 			}
 		}
-		return true, commandFails("%s runs and has written %s, but its command fails: %s", s.Unit(), s.To, verdict.GetWhy())
+		return true, serviceFails("%s runs and has written %s, but its command fails: %s", s.Unit(), s.To, verdict.GetWhy())
+	case unrun:
+		env.Note("%s runs and has written %s; its command runs after the splay, and `syncagent status` shows the result", s.Unit(), s.To)
 	case m.GetFiles() == 0 && m.GetMode() == string(mirror.ModePull):
 		env.Note("%s runs; nothing that this host may read lies below %s yet", s.Unit(), s.From)
 	default:
 		env.Note("%s runs, and %s is up to date", s.Unit(), s.To)
 	}
-	if state == mirror.StateOK && m.GetFiles() == 0 {
+	if m.GetFiles() == 0 {
 		unit.NoteNoValue(env.Note, s.To)
 	}
 	return true, nil
 }
 
-func commandFails(format string, args ...any) error {
+func serviceFails(format string, args ...any) error {
 	return api.Errorf("partly", format, args...).
-		WithHint("the service stays installed; repair the value or the application, or repeat this command with other flags")
+		WithHint("the service stays installed; remove the cause, or repeat this command with other flags")
 }
 
 func noteOutput(env *cli.Env, output string) {

@@ -11,14 +11,6 @@ import (
 	"syncagent/sync/spec"
 )
 
-// protections are the settings without which files may become readable or unreadable, be overwritten, or go live untested.
-var protections = []string{"file_mode", "mode", "owner", "group", "check", "probe"}
-
-// precautions are the settings without which a change may never be loaded, or a bad one may stay or spread.
-var precautions = []string{"rollback", "waves", "on_change", "triggers_dir", "paused"}
-
-const replacesAll = "--service replaces all settings: to keep one, run the command again with its flag"
-
 // differences returns how the settings of a service change, sorted by their flags.
 func differences(old, next config.Service) []spec.Difference {
 	all := spec.Diff(old.Entry, next.Entry)
@@ -29,14 +21,13 @@ func differences(old, next config.Service) []spec.Difference {
 	return slices.DeleteFunc(all, func(d spec.Difference) bool { return d.Old == d.New || d.Key == "dir" || d.Key == "file" })
 }
 
-// confirmLosses fails if a service loses one of its protections, unless the user agrees.
+// confirmLosses fails if the command leaves out a setting that the service has, unless the user agrees. --service replaces all settings,
+// which is easy to forget.
 func confirmLosses(env *cli.Env, f fileFlags, s *unit.Service, changes []spec.Difference) error {
 	var lost []string
-	for _, key := range protections {
-		for _, d := range changes {
-			if d.Key == key && d.New == "" && !f.cmd.Flags().Changed(spec.FlagName(key)) {
-				lost = append(lost, settingText(d, d.Old))
-			}
+	for _, d := range changes {
+		if d.New == "" && !f.cmd.Flags().Changed(spec.FlagName(d.Key)) {
+			lost = append(lost, settingText(d, d.Old))
 		}
 	}
 	if len(lost) == 0 || f.yes {
@@ -44,14 +35,14 @@ func confirmLosses(env *cli.Env, f fileFlags, s *unit.Service, changes []spec.Di
 	}
 	question := fmt.Sprintf("take %s away from %s", strings.Join(lost, ", "), s.Unit())
 	if !env.Stdin.IsTerminal() {
-		return cli.Usagef("will not %s without confirmation", question).WithHint("%s; to drop it, add -y", replacesAll)
+		return cli.Usagef("will not %s without confirmation", question).
+			WithHint("--service replaces all settings: to keep one, run the command again with its flag; to drop it, add -y")
 	}
 	return env.Confirm(false, question)
 }
 
-// noteReplaced prints how the settings of a service have changed. --service replaces all of them, which is easy to forget.
+// noteReplaced prints how the settings of a service have changed.
 func noteReplaced(env *cli.Env, s *unit.Service, changes []spec.Difference) {
-	warned := false
 	for _, d := range changes {
 		switch {
 		case d.Old == "":
@@ -60,15 +51,9 @@ func noteReplaced(env *cli.Env, s *unit.Service, changes []spec.Difference) {
 			env.Note("%s gets another %s", s.Unit(), settingText(d, d.New))
 		case d.New != "":
 			env.Note("%s gets %s instead of %s", s.Unit(), settingText(d, d.New), d.Old)
-		case slices.Contains(precautions, d.Key):
-			env.Warn("%s loses %s", s.Unit(), settingText(d, d.Old))
-			warned = true
 		default:
 			env.Note("%s loses %s", s.Unit(), settingText(d, d.Old))
 		}
-	}
-	if warned {
-		env.Hint("%s", replacesAll)
 	}
 }
 

@@ -18,13 +18,13 @@ func TestReplacedServiceNamesWhatChanges(t *testing.T) {
 	}{
 		{"", "--file-mode 0600 --on-change secret1 --check secret2 --splay 1s", nil},
 		{"", "--file-mode 0600 --on-change secret1 --check secret2 --splay 1s", nil},
-		{"", "--file-mode 0640 --on-change secret3 --check secret2 --rollback", []string{
+		{"", "-y --file-mode 0640 --on-change secret3 --check secret2 --rollback", []string{
 			"gets --file-mode=0640 instead of 0600", "gets another --on-change", "gets --rollback", "loses --splay=1s",
 		}},
 		{"    owner: shop\n", "-y --on-change secret3 --rollback", []string{
 			"loses --check", "loses --file-mode=0640", "loses --owner=shop",
 		}},
-		{"sign_off: true\n", "", []string{"warning: loses --on-change", "warning: loses --rollback", "loses --sign-off"}},
+		{"sign_off: true\n", "-y", []string{"loses --on-change", "loses --rollback", "loses --sign-off"}},
 	} {
 		if text, err := os.ReadFile(unit.Files + "/services/mirror-web.yaml"); err == nil {
 			if err := os.WriteFile(unit.Files+"/services/mirror-web.yaml", append(text, step.typed...), 0o600); err != nil {
@@ -44,20 +44,32 @@ func TestReplacedServiceNamesWhatChanges(t *testing.T) {
 	}
 }
 
-func TestServiceLosesNoProtectionWithoutYes(t *testing.T) {
+func TestServiceLosesNoSettingWithoutYes(t *testing.T) {
 	fakeSystemd(t)
 	dir := t.TempDir()
-	for flag, protects := range map[string]bool{
-		"--file-mode=0600": true, "--mode=push": true, "--owner=0": true, "--group=0": true, "--check=secret": true, "--probe=secret": true,
-		"--mode=pull --splay=1s": false, "--on-change=secret": false, "--exclude=a": false,
+	for _, c := range []struct {
+		first, second string
+		refused       bool
+	}{
+		{"--file-mode=0600", "", true},
+		{"--check=secret", "", true},
+		{"--on-change=secret", "", true},
+		{"--mode=push --exclude=.env", "--mode=push --max-delete=100%", true},
+		{"--on-change=true --splay=1s", "--on-change=true", true},
+		{"--sign-off", "", true},
+		{"--state-dir=" + t.TempDir(), "", true},
+		{"--mode=pull", "", false}, // the default
+		{"--exclude=a", "--exclude=b", false},
+		{"--exclude=a", "--exclude=a --file-mode=0600", false},
+		{"--on-change=true --rollback", "--on-change=true --rollback=false", false},
 	} {
-		makeService(t, "web", "/a "+dir+" -y "+flag)
+		makeService(t, "web", "/a "+dir+" -y "+c.first)
 		before, _ := os.ReadFile(unit.Files + "/services/mirror-web.yaml")
-		_, says := makeService(t, "web", "/a "+dir)
+		_, says := makeService(t, "web", "/a "+dir+" "+c.second)
 		after, _ := os.ReadFile(unit.Files + "/services/mirror-web.yaml")
 		stays, asks := string(before) == string(after), strings.Contains(says, "add -y")
-		if stays != protects || asks != protects || strings.Contains(says, "secret") || strings.Contains(string(before), "yes") {
-			t.Errorf("without %s, the service stays: %v: %s", flag, stays, says)
+		if asks != c.refused || (c.refused && !stays) || strings.Contains(says, "secret") || strings.Contains(string(before), "yes") {
+			t.Errorf("%q after %q: the service stays: %v: %s", c.second, c.first, stays, says)
 		}
 	}
 }
