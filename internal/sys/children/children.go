@@ -1,4 +1,5 @@
-// Package children runs child processes in a program that may be process 1 of a container, and keeps a daemon's timer slack from them.
+// Package children runs child processes in a program that may be process 1 of a container, and keeps a daemon's timer slack and CAP_LEASE
+// from them.
 //
 // Process 1 inherits every process whose parent has ended, and must collect its exit status, or it stays a zombie. ReapOrphans does that,
 // and leaves alone the children that Start started, whose status their callers need. A program that calls ReapOrphans must start all
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"sync"
 	"syscall"
 	"time"
@@ -29,6 +31,9 @@ var (
 func Start(cmd *exec.Cmd) (wait func() error, err error) {
 	starting.RLock()
 	defer starting.RUnlock()
+	runtime.LockOSThread() // a process inherits from the thread that starts it
+	defer runtime.UnlockOSThread()
+	withholdLease()
 	if err := withOriginalSlack(cmd.Start); err != nil {
 		return nil, err
 	}
@@ -38,6 +43,12 @@ func Start(cmd *exec.Cmd) (wait func() error, err error) {
 		defer awaited.CompareAndDelete(pid, cmd) // a later child may have the same ID by now
 		return cmd.Wait()
 	}, nil
+}
+
+// withholdLease keeps CAP_LEASE from the programs that this thread starts. With it, a command could delay any writer of a file that it can
+// read. The thread itself keeps the capability.
+func withholdLease() {
+	_ = unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_LOWER, unix.CAP_LEASE, 0, 0) // it fails only without ambient capabilities
 }
 
 // ReapOrphans collects the status of inherited processes until ctx ends. It returns at once unless this is process 1.

@@ -1,7 +1,6 @@
 package children
 
 import (
-	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -40,13 +39,11 @@ func WidenTimerSlack() {
 	widened.Store(errno == 0)
 }
 
-// withOriginalSlack calls start on a thread with the slack from before Widen. A process inherits the slack of the thread that starts it.
+// withOriginalSlack calls start with the slack from before Widen. The caller has locked its thread.
 func withOriginalSlack(start func() error) error {
 	if !widened.Load() {
 		return start()
 	}
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	setOnThread(kernelDefault)
 	defer setOnThread(wide)
 	return start()
