@@ -233,8 +233,16 @@ var pathVariable = lazyregexp.New(`\$\{?(PREFIX|DIR|TEMPLATE|FILE)\b`)
 // readsPaths reports whether a script reads one of spec.Variables, and does not set it itself.
 func readsPaths(script string) bool {
 	return slices.ContainsFunc(pathVariable().FindAllStringSubmatch(script, -1), func(read []string) bool {
-		return !regexp.MustCompile(`(^|[\s;])` + read[1] + `=`).MatchString(script)
+		return !setsVariable(script, read[1])
 	})
+}
+
+// setsVariable reports whether a script sets a variable by an assignment, a `for` loop or `read`.
+func setsVariable(script, name string) bool {
+	const beginsCommand = `(?m)^([^#\n]*[;&|(])?\s*((while|until|if|do|then|IFS=\S*) +)*`
+	assigned := regexp.MustCompile(`(^|[\s;])` + name + `=`)
+	named := regexp.MustCompile(beginsCommand + `(for|read( +[-\w]+| +''| +"")*) +` + name + `\b`)
+	return assigned.MatchString(script) || named.MatchString(script)
 }
 
 var errNoUser = errors.New("its user is not on this host")

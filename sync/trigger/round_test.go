@@ -96,6 +96,26 @@ func TestCommandThatAsksForItsMirrorRunsForEach(t *testing.T) {
 	}
 }
 
+func TestScriptThatSetsAVariableDoesNotReadThatOfItsMirror(t *testing.T) {
+	for script, reads := range map[string]bool{
+		`cat $FILE`:                           true,
+		`FILE=a; cat $FILE`:                   false,
+		`while read FILE; do cat $FILE; done`: false,
+		`ls | while IFS= read -r -d '' FILE; do cat "$FILE"`: false,
+		"#!/bin/sh\n  read -r n FILE rest\ncat ${FILE}":      false,
+		`for DIR in a b; do ls $DIR; done`:                   false,
+		`for f in $DIR/*; do cat $f; done`:                   true,
+		`read FILES; cat $FILE`:                              true,
+		`cat $FILE || echo cannot read FILE`:                 true,
+		"# first; read FILE\ncat $FILE":                      true,
+		`while read FILE; do cp $FILE $DIR/copy; done`:       true,
+	} {
+		if got := readsPaths(script); got != reads {
+			t.Errorf("%q: got %v", script, got)
+		}
+	}
+}
+
 func TestBytesOfAProgramAreNotSearched(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "program")
