@@ -19,6 +19,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lfs"
 )
 
 // Writer writes values in a format that Read reads. Names have no slash before them.
@@ -147,7 +148,7 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 		h.PAXRecords[expiryRecord] = expiryOf(e)
 	}
 	var small []byte // the content, if it may be a Git LFS pointer
-	if h.Size < lfsLimit {
+	if h.Size < lfs.Limit {
 		var err error
 		small, err = io.ReadAll(value)
 		if err != nil {
@@ -160,7 +161,7 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 		h.PAXRecords["comment"] = NoMode
 	case h.Mode == 0o775, h.Mode == 0o777:
 		h.PAXRecords["comment"] = chosenMode
-	case IsLFSPointer(small):
+	case lfs.IsPointer(small):
 		h.PAXRecords["comment"] = exported
 	}
 	if err := t.tar.WriteHeader(h); err != nil {

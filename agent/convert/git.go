@@ -23,28 +23,12 @@ import (
 var (
 	ErrSubmodule = errors.New("a git submodule without its files; use a checkout in which you have run " +
 		"`git submodule update --init --recursive`, or remove the entry from .gitmodules if you do not need the files")
-	ErrLFSPointer = errors.New("a Git LFS pointer in place of the file; use a checkout in which you have run `git lfs pull`")
-	ErrEncrypted  = errors.New("the ciphertext of git-crypt in place of the file; use a checkout in which you have run `git-crypt unlock`")
+	ErrEncrypted = errors.New("the ciphertext of git-crypt in place of the file; use a checkout in which you have run `git-crypt unlock`")
 )
 
 // ErrAbsentSubmodule is ErrSubmodule without the empty directory that git makes for one. Its .gitmodules may be outdated or part of
 // vendored code, or a copy of the checkout may have dropped empty directories.
 var ErrAbsentSubmodule = fmt.Errorf("%w", ErrSubmodule)
-
-// The format of a pointer is defined in https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md.
-const (
-	lfsLimit     = 1024 // a pointer has fewer bytes
-	lfsVersion   = "version https://git-lfs.github.com/spec/v1\n"
-	lfsOtherKeys = `(?:[a-z0-9.-]+ .*\n)*`
-)
-
-var lfsKeys = lazyregexp.New(`^` + lfsOtherKeys + `oid sha256:[0-9a-f]{64}\n` + lfsOtherKeys + `size [0-9]+\n` + lfsOtherKeys + `$`)
-
-// IsLFSPointer reports whether the whole content of a file is a Git LFS pointer.
-func IsLFSPointer(content []byte) bool {
-	keys, found := bytes.CutPrefix(content, []byte(lfsVersion))
-	return found && len(content) < lfsLimit && lfsKeys().Match(keys)
-}
 
 // gitCryptMagic begins every file that git-crypt has encrypted.
 const gitCryptMagic = "\x00GITCRYPT\x00"

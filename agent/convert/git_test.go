@@ -7,29 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
-
-func TestOnlyTheExactFormatIsAnLFSPointer(t *testing.T) {
-	oid := "oid sha256:" + strings.Repeat("4d", 32) + "\n"
-	pointer := lfsVersion + oid + "size 12\n"
-	for content, want := range map[string]bool{
-		pointer: true,
-		lfsVersion + "ext-0-foo sha256:ff\n" + oid + "size 12\n": true,
-
-		"":                                     false,
-		lfsVersion + oid:                       false,
-		lfsVersion + "size 12\n":               false,
-		"An example:\n" + pointer:              false,
-		pointer + "\nThat is a pointer.\n":     false,
-		pointer + strings.Repeat("x y\n", 256): false,
-	} {
-		if got := IsLFSPointer([]byte(content)); got != want {
-			t.Errorf("%q: got %v, want %v", content, got, want)
-		}
-	}
-}
 
 func TestPathsOfSubmodules(t *testing.T) {
 	for text, want := range map[string][]string{

@@ -11,6 +11,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lfs"
 	"syncagent/internal/text/shell"
 )
 
@@ -26,8 +27,8 @@ func (i *Importer) whyNotTheFile(ctx context.Context, path string, v *convert.Va
 	switch {
 	case v.File == 0, v.Exported:
 		return nil
-	case convert.IsLFSPointer(small):
-		return convert.ErrLFSPointer
+	case lfs.IsPointer(small):
+		return lfs.ErrPointer
 	case v.Encrypted && (i.FollowsGit || i.mayHavePlaintext(ctx, path)):
 		return convert.ErrEncrypted
 	case i.FollowsGit && mayHaveCRLF && i.Git.HasLocalCRLF(v.OnDisk):
@@ -75,7 +76,7 @@ type unlikeCommit struct {
 func (u *unlikeCommit) add(path string, why error) {
 	is := func(reason error) bool { return errors.Is(why, reason) }
 	switch {
-	case slices.ContainsFunc([]error{convert.ErrSubmodule, convert.ErrLFSPointer, convert.ErrEncrypted, convert.ErrSparse}, is):
+	case slices.ContainsFunc([]error{convert.ErrSubmodule, lfs.ErrPointer, convert.ErrEncrypted, convert.ErrSparse}, is):
 		u.lacking.Add(path)
 	case is(convert.ErrEmptyDir):
 		u.empty.Add(path)

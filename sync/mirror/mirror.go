@@ -54,6 +54,7 @@ type Mirror struct {
 	alwaysOpen  *filter.Filter // nil: Options.AlwaysOpen is empty
 	journalPath string
 	settle      time.Duration                                                                           // how long a local change must have been left alone
+	unclosed    time.Duration                                                                           // in place of maxUnclosed, for tests
 	grace       time.Duration                                                                           // how long a generation stays after another one has replaced it
 	run         func(ctx context.Context, c trigger.Command, stdin []byte, env []string) trigger.Result // of check, trial and probe
 

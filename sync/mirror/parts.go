@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"time"
 
 	"syncagent/internal/filter"
@@ -90,6 +91,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.conflicts = newConflicts(at, m.sink, s.fetcher)
 	if o.publishes() {
 		s.openFiles = &openFiles{site: at, settler: s.settler, fetcher: s.fetcher, alwaysOpen: m.alwaysOpen, saves: use != forPreview}
+		s.openFiles.unclosed = cmp.Or(m.unclosed, maxUnclosed)
 		s.shelters = newShelters(at, use != forPreview)
 		s.hazards = newHazards(at, s.shelters)
 		s.mounts = &mountGuard{site: at}

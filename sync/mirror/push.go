@@ -11,6 +11,7 @@ import (
 
 	"syncagent/internal/conflict"
 	"syncagent/internal/record"
+	"syncagent/internal/text/lfs"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
@@ -174,6 +175,10 @@ func (pub *publisher) edit(i plan.Item, hashed bool) (e edit, ok bool, err error
 	}
 	if err != nil {
 		return e, false, pub.readFailed(i, err)
+	}
+	isNewContent := !hashed && (!isOwn(i) || !i.OnDisk.SameAsBase)
+	if isNewContent && lfs.IsPointer(e.Value) { // it would replace the real file on all hosts
+		return e, false, pub.todo.fail(i.Path, lfs.ErrPointer)
 	}
 	e.base.Mode = i.OnDisk.Mode
 	e.base.Forced = i.OnDisk.Forced

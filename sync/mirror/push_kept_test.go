@@ -314,11 +314,21 @@ func TestReaderOfAReplacedFileGetsNoNote(t *testing.T) {
 	})
 }
 
+// pushAroundLink publishes a directory with a symbolic link once, and returns the notes.
+func (b *bench) pushAroundLink() string {
+	b.t.Helper()
+	m := b.twoWay()
+	if err := m.Once(b.t.Context()); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "symbolic link") {
+		b.t.Fatalf("got %v", err)
+	}
+	return strings.Join(m.Status().Notes, "\n")
+}
+
 func TestLinkInPlaceOfAFileGivesWayToANewerValue(t *testing.T) {
 	t.Parallel()
 	b := publishedBench(t, ModeBoth)
 	target := b.linkOver("list")
-	b.push()
+	b.pushAroundLink()
 	b.expectSource(map[string]string{"list": "old", "other": "1"})
 	b.src.write(put("/p/list", "new"))
 	if notes := b.notesOfPush(); strings.Contains(notes, "in place of") {

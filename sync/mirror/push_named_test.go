@@ -161,6 +161,41 @@ func TestEmptiedFileOfAnotherUserWaitsAcrossARestart(t *testing.T) {
 	awaitNoNote(t, m)
 }
 
+// The watch takes truncate(2) for the write of a program that has the file open.
+func TestFileWhoseCloseIsNeverSeenIsPublishedInTheEnd(t *testing.T) {
+	t.Parallel()
+	b := publishedBench(t, ModePush)
+	b.opt.Recheck = 100 * time.Millisecond
+	m := b.mirror()
+	m.disk, m.unclosed = leaselessDisk{}, 500*time.Millisecond
+	m.settle = 0
+	b.start(m)
+	awaitNoNote(t, m)
+	must(t, os.Truncate(b.path("list"), 1))
+	b.awaitValue("list", "o")
+}
+
+func TestLFSPointerReplacesNoValue(t *testing.T) {
+	inPublishingModes(t, func(t *testing.T, b *bench) {
+		b.write("list", "version https://git-lfs.github.com/spec/v1\noid sha256:"+strings.Repeat("4d", 32)+"\nsize 12\n")
+		b.write("other", "2")
+		if err := b.twoWay().Once(t.Context()); !errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "git lfs pull") {
+			t.Errorf("got %v", err)
+		}
+		b.expectSource(map[string]string{"list": "old", "other": "2"})
+	})
+}
+
+func TestSingleRunThatLeavesOutALinkIsIncomplete(t *testing.T) {
+	inPublishingModes(t, func(t *testing.T, b *bench) {
+		must(t, os.Symlink("list", b.path("link")))
+		b.pushAroundLink()
+		b.expectSource(map[string]string{"list": "old", "other": "1"})
+		b.opt.Exclude = []string{"link"}
+		b.push()
+	})
+}
+
 func TestUnreadableDirectoryFailsForAsLongAsItIs(t *testing.T) {
 	testkit.Slow(t)
 	inPublishingModes(t, func(t *testing.T, b *bench) {
@@ -271,7 +306,7 @@ func TestLinkInPlaceOfAFileStays(t *testing.T) {
 	t.Parallel()
 	b := publishedBench(t, ModeBoth)
 	target := b.linkOver("list")
-	if notes := b.notesOfPush(); !strings.Contains(notes, "in place of a file is not published: list;") {
+	if notes := b.pushAroundLink(); !strings.Contains(notes, "in place of a file is not published: list;") {
 		t.Errorf("a single run: %q", notes)
 	}
 	m := b.run()

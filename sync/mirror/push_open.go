@@ -23,6 +23,10 @@ const (
 	// longOpen is how long a file is held back before that raises an alarm.
 	longOpen = time.Minute
 
+	// maxUnclosed is how long an unchanged file counts as open if only the watch says so. The watch sees no close after truncate(2),
+	// `touch -c -m`, or a new hard link to an empty file.
+	maxUnclosed = 2 * time.Hour
+
 	whyOpen = "it is open for writing, and is published when it is closed; if its program never closes it, name it in always_open"
 )
 
@@ -33,12 +37,14 @@ type openFiles struct {
 	fetcher    *fetcher
 	alwaysOpen *filter.Filter // nil: no file is
 	saves      bool           // false in a preview
+	unclosed   time.Duration  // see maxUnclosed
 
 	held    map[string]openFile // by the last plan
 	alarmed bool                // the last status has had an alarm
 
-	// The kernel does not say whether another user's file is open. Only the watch has seen that, and a new watch knows nothing. So these
-	// maps have the modification times of such files by path. Each counts as open until it changes, or the watch reports an event.
+	// Without CAP_LEASE, the kernel does not say whether another user's file is open. Only the watch has seen that, and a new watch knows
+	// nothing. So these maps have the modification times of such files by path. Each counts as open until it changes, the watch reports an
+	// event, or maxUnclosed has passed.
 	watched map[string]int64 // as of the last plan, less those with an event; nil: not loaded yet
 	found   map[string]int64 // by the plan that is being made
 	saved   map[string]int64 // in watchedFile
@@ -82,6 +88,9 @@ func (f *openFiles) isOpen(i plan.Item) bool {
 	open, byKernel := f.settler.isOpen(i.Path)
 	if byKernel {
 		return open
+	}
+	if time.Since(time.Unix(0, i.OnDisk.Fingerprint.ChangeTime)) > f.unclosed {
+		return false
 	}
 	modified, wasOpen := f.watched[i.Path]
 	if open || (wasOpen && modified == i.OnDisk.Fingerprint.ModTime) {

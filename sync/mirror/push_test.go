@@ -51,9 +51,6 @@ func TestPushFollowsTheDirectory(t *testing.T) {
 	b.write("a", "1")
 	b.write("d/b", "2")
 	b.write(".syncagent-x/y", "no")
-	if err := os.Symlink("/etc/passwd", b.path("link")); err != nil {
-		t.Fatal(err)
-	}
 	b.push()
 	b.expectSource(map[string]string{"a": "1", "d/b": "2", "theirs": "T"})
 	before := len(b.src.log)

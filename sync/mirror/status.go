@@ -60,6 +60,14 @@ func (s *session) reasons() map[string]string {
 	for p := range s.board.keptEdits() {
 		reasons[p] = cmp.Or(reasons[p], whyEditStays)
 	}
+	if s.once { // a mirror that keeps running has a note about them
+		for p := range s.special {
+			if info, err := s.disk.Lstat(filepath.Join(s.o.Dir, p)); err != nil || info.Mode().IsRegular() { // a value has replaced it
+				continue
+			}
+			reasons[p] = cmp.Or(reasons[p], "a symbolic link or a device is not published: publish the file that it leads to, or exclude it")
+		}
+	}
 	return reasons
 }
 
