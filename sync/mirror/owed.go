@@ -86,7 +86,7 @@ func (ld *loader) pay(n journal.Record) error {
 // runOwed runs the command if a run is owed. It sets ld.failure.
 func (ld *loader) runOwed(ctx context.Context) error {
 	paths := ld.owed()
-	if len(paths) == 0 || ld.o.Triggers.IsHeld() {
+	if len(paths) == 0 || ld.staysHeld() {
 		return nil
 	}
 	if !ld.lockCheck.mayRun(ctx, paths) {
@@ -107,11 +107,8 @@ func (ld *loader) runOwed(ctx context.Context) error {
 // afterPass runs the command if a run is owed and due: the files have changed, or it is time for a retry.
 func (ld *loader) afterPass(ctx context.Context, due bool) error {
 	defer func() { ld.ran = false }()
-	if ld.o.Triggers.IsHeld() { // the pass may have replaced the refused files
-		ld.holdCommands()
-		due = true
-	}
-	if ld.ran || !due {
+	released := ld.o.Triggers.IsHeld() && !ld.staysHeld()
+	if ld.ran || (!due && !released) {
 		return nil
 	}
 	return ld.runOwed(ctx)

@@ -50,6 +50,9 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 	r := judge(&check.Probe{
 		Job: pr.commands.probeJob(paths), Hold: pr.o.Hold,
 		Loaded: func() (bool, []byte, error) {
+			if pr.o.Triggers.IsHeld() { // after a rollback; they would never run
+				return true, nil, nil
+			}
 			pr.lockCheck.serveTriggers(ctx)
 			return check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed)
 		},

@@ -11,7 +11,7 @@ import (
 
 // A crash during a check in place, or during a rollback, leaves files live that no check has passed. The journal has all that is needed to
 // take them back, so the mirror does that before it turns to its source, which may be away. For as long as such a file is live, as on a
-// full disk, it starts no trigger and no run that is owed.
+// full disk, it starts no trigger and no run that is owed. Only a change on trial runs them, after its check.
 
 // awaitsTakeBack reports whether the files of a change have moved, and have to go back without a verdict of the commands.
 func awaitsTakeBack(j *journal.Journal) bool {
@@ -59,6 +59,14 @@ func leftFiles(j *journal.Journal) (left []plan.Item) {
 		}
 	})
 	return left
+}
+
+// staysHeld reports whether the commands still wait. A step may have replaced the refused files.
+func (at *site) staysHeld() bool {
+	if at.o.Triggers.IsHeld() {
+		at.holdCommands()
+	}
+	return at.o.Triggers.IsHeld()
 }
 
 // holdCommands keeps the commands from starting if a refused file is live, and otherwise lets them start. A file that somebody has edited

@@ -107,6 +107,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	if !live {
 		return rb.restorer.undo(trial)
 	}
+	rb.o.Triggers.Hold(false) // whatever an earlier rollback has left is on trial with this change
 	if runs, err := rb.takeLock(ctx, trial); !runs {
 		return err
 	}

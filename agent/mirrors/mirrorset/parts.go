@@ -94,8 +94,9 @@ const (
 )
 
 func (s *Set) stateOfPart(one listed, part []question) (all partState) {
+	comesBack := sync.OnceValue(func() bool { return !one.State().StoppedForTrial }) // that trial may wait for the asking mirror
 	for _, q := range part {
-		f := s.fileOf(one, q, func() bool { return true })
+		f := s.fileOf(one, q, comesBack)
 		if !f.Mirrored {
 			continue
 		}
