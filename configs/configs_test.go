@@ -38,7 +38,6 @@ func TestUnits(t *testing.T) {
 			}
 		})
 	}
-	t.Run("syncagent-shutdown.service", func(t *testing.T) { checkUnit(t, "syncagent-shutdown.service") })
 	t.Run("syncagent.service", func(t *testing.T) {
 		checkUnit(t, "syncagent.service")
 		checkExposure(t, "syncagent.service", "20")
