@@ -37,7 +37,9 @@ func (n ownNetwork) connected() []*apiv1.Peer { return peerMessages(n.ConnectedP
 // clocks returns how far the clocks of the connected peers are from ours.
 func (n ownNetwork) clocks() (peers []registration.Peer) {
 	for _, p := range n.ConnectedPeers() {
-		peers = append(peers, registration.Peer{Key: p.Peer, Name: cmp.Or(p.Alias, p.Peer.String()), Skew: p.Skew})
+		if p.Incarnation != 0 { // it has said hello, and so the time
+			peers = append(peers, registration.Peer{Key: p.Peer, Name: cmp.Or(p.Alias, p.Peer.String()), Skew: p.Skew})
+		}
 	}
 	return peers
 }
