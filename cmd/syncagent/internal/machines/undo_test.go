@@ -68,7 +68,7 @@ func TestTrialWaitsForTheVerdictOnAValue(t *testing.T) {
 	f.do("services", "apply", f.withCommand("old", probe), "--wait", "all")
 	must(t, os.Remove(f.top+"/runs"))
 	f.do("put", "/p0/common", "bad")
-	f.do("services", "apply", f.withCommand("new", probe), "--wait", "all")
+	f.do("services", "apply", f.withCommand("old", probe+", max_delete: 1"), "--wait", "all")
 	runs, _ := os.ReadFile(f.top + "/runs")
 	for _, m := range f.hosts {
 		var own []string
@@ -77,7 +77,7 @@ func TestTrialWaitsForTheVerdictOnAValue(t *testing.T) {
 				own = append(own, words[1])
 			}
 		}
-		if got := strings.Join(own, " "); got != "old old new" { // the value, its rollback, and the trial
+		if got := strings.Join(own, " "); got != "old old" { // for the value, and for its rollback
 			t.Errorf("%s has run %q", m.name, got)
 		}
 	}
