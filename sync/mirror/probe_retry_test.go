@@ -126,6 +126,21 @@ func TestFailedProbeOfAStepEndsATrialOfSettings(t *testing.T) {
 	})
 }
 
+func TestNewCommandRunsOnceForTheFilesOfARollback(t *testing.T) {
+	withSlowApp(t, 0, func(t *testing.T, a *slowApp) {
+		a.src.write(put("/p/a", "bad"))
+		a.after(time.Minute, "bad", "old")
+		a.stop()
+		must(t, StateDir(a.state).Save(true))
+		a.opt.Trial = []string{"restart", "--new"} // so the change gets another try
+		a.boot()
+		a.after(2*time.Minute, "bad", "old", "bad", "old")
+		if tried, err := StateDir(a.state).Trial(); err != nil || tried.Verdict.Result != progress.ResultPassed {
+			t.Errorf("%+v, %v", tried, err)
+		}
+	})
+}
+
 func TestApplicationThatOutlastsTheTimeoutGetsTwoTries(t *testing.T) {
 	withSlowApp(t, 45*time.Second, func(_ *testing.T, a *slowApp) {
 		a.src.write(put("/p/a", "new"))

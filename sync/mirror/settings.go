@@ -195,6 +195,13 @@ func (t *settingsTrial) checkPassed() {
 	}
 }
 
+// rolledBack notes that the command has succeeded with the files of a rollback, so it need not run for them again.
+func (t *settingsTrial) rolledBack() {
+	if t != nil {
+		t.passed |= progress.TestCommand
+	}
+}
+
 // noteProbe takes in the result of the probe of a step.
 func (t *settingsTrial) noteProbe(err error) {
 	if t != nil {
