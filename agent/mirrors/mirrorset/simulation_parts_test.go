@@ -159,7 +159,7 @@ func TestDeleteWaitsForItsPartInAnotherMirror(t *testing.T) {
 	withHosts(t, func(w *world) {
 		h := w.hosts[0]
 		w.hosts = w.hosts[:1]
-		w.writeWith(nil, keyOp("for", "first"), keyOp("logo", "in-use"))
+		w.writeWith(nil, keyOp("for", "logo"), keyOp("other", "1"))
 		needsKey(h, "rollback", 0)
 		h.standIn = func(ctx context.Context, args, _ []string) ([]byte, error) {
 			usesLogo, hasLogo := strings.Contains(h.keys(), "logo"), strings.Contains(h.state(), "logo")
@@ -172,7 +172,7 @@ func TestDeleteWaitsForItsPartInAnotherMirror(t *testing.T) {
 		}
 		w.boot(h)
 		time.Sleep(simSettle)
-		w.settleKeys(map[string]string{"logo": ""}, crdtstore.Op{Path: "/keys/logo", Delete: true})
+		w.settleKeys(map[string]string{"logo": ""}, crdtstore.Op{Path: "/keys/for", Delete: true})
 		if h.state() != w.state() {
 			w.t.Errorf("after the delete %s", h)
 		}
