@@ -64,6 +64,9 @@ func (f File) text(ctx context.Context, p *change) ([]byte, error) {
 	if !f.Overwrite {
 		err = p.refuseOutdated(f.Name, next)
 	}
+	if err != nil && p.mode == toSign && f.OnLoss != Drop && p.wasApplied(next) {
+		return nil, nil
+	}
 	if p.mode == byTexts && errors.Is(err, ErrOutdated) {
 		p.written.outdated = err
 	} else if err != nil {

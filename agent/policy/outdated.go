@@ -28,6 +28,13 @@ func (p *change) refuseOutdated(name string, next *acl.File) error {
 	return refusal(ErrOutdated, api.CodePrecondition, printable.Listed(what, undone), hint)
 }
 
+// wasApplied reports whether the edit of an outdated file is in force, and the file lacks only keep lines. Its first run has added those.
+func (p *change) wasApplied(next *acl.File) bool {
+	isNoKeep := func(change string) bool { return !strings.HasPrefix(change, "+ keep ") }
+	edited := p.written.seen != nil && len(acl.Changes(p.written.seen.File, next)) > 0
+	return edited && !slices.ContainsFunc(acl.Changes(next, p.now.File), isNoKeep)
+}
+
 // undoneBy returns the changes that a written file has not seen, and that its completed text would undo. If the agent no longer has the
 // text that the file has seen last, these are all differences.
 func (p *change) undoneBy(next *acl.File) []string {

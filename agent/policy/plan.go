@@ -105,10 +105,13 @@ type Plan struct {
 // A text that a guard refuses is no error: see Refusal.
 func (b *Base) Plan(ctx context.Context, edit Edit) (*Plan, error) {
 	plan, err := b.plan(ctx, edit, toSign)
-	if err == nil && (plan.Text == nil || !plan.change.alreadyOut.IsZero()) {
-		plan.change.noteRemaining(ctx)
+	if err != nil || b.now == nil {
+		return plan, err
 	}
-	return plan, err
+	if p := plan.change; plan.Text == nil || p.repeats() || !p.alreadyOut.IsZero() {
+		p.noteRemaining(ctx)
+	}
+	return plan, nil
 }
 
 // DryRun is Plan for a text that is not to be signed. It also refuses a text whose losses the agent cannot tell.

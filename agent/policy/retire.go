@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"syncagent/acl"
@@ -26,8 +27,13 @@ func (r Retire) text(ctx context.Context, p *change) ([]byte, error) {
 	if !p.now.Live(key) {
 		p.alreadyOut = key
 	}
+	retired := slices.ContainsFunc(p.now.File.Retired, func(line acl.Retired) bool { return line.Key == key })
+	i, invites := p.now.File.Invitation(key)
+	if retired && !invites && !r.Backdated { // the command is repeated, perhaps to end registrations
+		return nil, nil
+	}
 	until := r.At.Add(time.Second) // the text has whole seconds
-	if i, invites := p.now.File.Invitation(key); invites {
+	if invites {
 		until = until.Add(acl.InvitationGrace)
 		if !i.Until.After(until) && !p.now.File.Reminds(i) {
 			return nil, nil // as after the revocation of one of its hosts

@@ -142,7 +142,7 @@ func signForSuccessor(ctx context.Context, env *cli.Env, admin *signing.Admin, g
 	out, err := r.applyAs(ctx, env, admin, policy.Handover{Good: good, OnLoss: loss.onLoss()})
 	if err == nil && out.Unseen { // the handover has to go on, and cannot be repeated
 		env.Warn("a removed host may still be in lists: some of its values cannot be read here, and may be registrations")
-		env.Hint("to end them, run `syncagent acl show | syncagent acl apply -` on a host that may read everything")
+		env.Hint("to end them, run `%s` on a host that may read everything", repeatPolicy)
 	}
 	return out.Closed, err
 }

@@ -54,6 +54,9 @@ func explainMissing(ctx context.Context, env *cli.Env, path string, err error, c
 	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetErased) {
 		return e.WithHint("%s deleted it at %s, and its last value was erased", api.AuthorOf(last), cli.TimeOf(last.GetHlc()))
 	}
+	if slices.ContainsFunc(r.GetEntries(), (*apiv1.Entry).GetRegistration) {
+		return e.WithHint("it was a registration, which %s deleted at %s", api.AuthorOf(last), cli.TimeOf(last.GetHlc()))
+	}
 	hlc, err := record.ParseHLC(last.GetHlc())
 	if err != nil {
 		return e
