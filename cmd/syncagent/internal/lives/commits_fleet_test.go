@@ -5,19 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
-	"syncagent/agent/systemd"
-	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/sys/pause"
-	"syncagent/sync/spec"
 	"syncagent/sync/trigger"
 )
 
@@ -34,10 +28,9 @@ type gitFleet struct {
 	memory userMemory
 	untidy bool // the user has left values behind, and has yet to delete them
 
-	ctx context.Context // of the follower and the services
+	units *units // of web
 
 	mu      sync.Mutex
-	units   map[string]func() // stops each that runs
 	reloads []reload          // that have not been judged
 	loaded  map[string]string // by the last one
 }
@@ -52,124 +45,29 @@ type reload struct {
 func (r reload) String() string { return fmt.Sprintf("the command of %s at %v", r.service, r.at) }
 
 func newGitFleet(t *testing.T, repo *repository, book *logbook, seen tally) *gitFleet {
-	f := &gitFleet{fleet: foundedFleet(t, 2), repo: repo, book: book, seen: seen, units: map[string]func(){}}
+	f := &gitFleet{fleet: foundedFleet(t, 2), repo: repo, book: book, seen: seen}
 	f.depot.run("acl", "apply", f.newFile("policy", "identity ci "+f.depot.key+"\nci peer\nci / rw\ngroup @web\n@web peer\n@web / rw\n"))
 	f.web = f.admit("web")
 
-	state, files := services.StateDir, unit.Files
-	t.Cleanup(func() {
-		f.retire()
-		services.StateDir, unit.Files = state, files
-	})
-	services.StateDir, unit.Files = filepath.Join(f.dir, "services"), f.web.dir
-	config, err := f.web.load()
-	must(t, err)
-	must(t, services.NoteIdentity(t.Context(), &config))
-	f.ctx = systemd.WithStandIn(trigger.WithStandIn(context.Background(), f.command), f.systemctl)
-	f.startUnit(followerUnit, "services", "follow", f.web.socket())
+	f.units = newUnits(trigger.WithStandIn(context.Background(), f.command), f.web, book, f.web.tryUntil)
+	t.Cleanup(f.retire)
+	f.units.boot()
 	time.Sleep(2 * time.Second) // a wait counts only a host whose follower has reported
 	return f
 }
 
 // retire stops the fleet, and removes the files of its application. It may be called twice.
 func (f *gitFleet) retire() {
-	f.stopUnit(followerUnit)
-	for _, name := range slices.Collect(maps.Keys(f.units)) {
-		f.stopUnit(name)
-	}
+	f.units.halt()
 	f.stopAll()
 	must(f.t, os.RemoveAll(f.repo.appRoot()))
-}
-
-// systemctl knows no masked or failed unit, and no drop-in.
-func (f *gitFleet) systemctl(args []string) string {
-	words := those(args, func(word string) bool { return !strings.HasPrefix(word, "-") })
-	verb, name := words[0], words[len(words)-1]
-	f.mu.Lock()
-	runs := f.units[name] != nil
-	f.mu.Unlock()
-	switch {
-	case verb == "enable" && !runs:
-		f.startUnit(name, f.argumentsOf(name)...)
-	case verb == "disable", verb == "stop":
-		f.stopUnit(name)
-	case verb == "is-active" && runs:
-		return "active"
-	case verb == "is-active":
-		return "inactive"
-	case verb == "is-enabled" && runs:
-		return "enabled"
-	case verb == "is-enabled":
-		return "disabled"
-	}
-	return ""
-}
-
-// argumentsOf returns the stored settings of a unit as a command line. A real unit finds them by its environment.
-func (f *gitFleet) argumentsOf(name string) []string {
-	kind, instance, _ := strings.Cut(strings.TrimPrefix(name, "syncagent-"), "@")
-	s, err := (&unit.Service{Kind: kind, Name: instance}).Read()
-	if err != nil {
-		f.t.Error(err)
-	}
-	args := []string{kind, s.From, s.To, "--state-dir", s.StateDir()}
-	if kind == unit.Render {
-		args = append(args, "--follow")
-	}
-	for _, setting := range spec.Settings(s.Settings.Entry) {
-		if setting.Tag.Get("flag") != "" && setting.Text() != "" {
-			args = append(args, "--"+spec.FlagName(setting.Key)+"="+setting.Text())
-		}
-	}
-	return args
-}
-
-// startUnit runs a command on web, and starts it again if it ends.
-func (f *gitFleet) startUnit(name string, args ...string) {
-	f.book.note("%s starts", name)
-	ctx, cancel := context.WithCancel(f.ctx)
-	var process sync.WaitGroup
-	process.Go(func() {
-		for {
-			r := f.web.tryUntil(ctx, args...)
-			if *logs {
-				f.book.note("%v", r)
-			}
-			if !pause.For(ctx, 2*time.Second) {
-				return
-			}
-			f.book.note("%s has ended with exit code %d, and starts again: %s", name, r.code, lastLine(r))
-		}
-	})
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.units[name] = func() {
-		cancel()
-		process.Wait()
-	}
-}
-
-func (f *gitFleet) stopUnit(name string) {
-	f.mu.Lock()
-	stop := f.units[name]
-	delete(f.units, name)
-	f.mu.Unlock()
-	if stop != nil {
-		stop()
-		f.book.note("%s has stopped", name)
-	}
 }
 
 // command runs a command of a service, or a step of the follower.
 func (f *gitFleet) command(ctx context.Context, args, _ []string) ([]byte, error) {
 	service, isReload := strings.CutPrefix(args[len(args)-1], "reload ")
 	if !isReload {
-		r := f.web.tryUntil(ctx, args[1:]...)
-		if r.code != cli.ExitOK {
-			f.book.note("the follower fails: %s", r.stderr)
-			return []byte(r.stderr), errCommand
-		}
-		return nil, nil
+		return f.units.step(ctx, args)
 	}
 	f.mu.Lock()
 	f.loaded = f.appFiles()

@@ -112,7 +112,9 @@ type program struct {
 	name, role string
 	waves      string // empty: none
 
-	hold, checkTakes, restartTakes time.Duration
+	hold, timeout, checkTakes, restartTakes time.Duration
+
+	startsIn time.Duration // its probe fails for so long after a restart
 
 	service, check, onChange, probe, rollback, swap, shareOutput, lock bool
 
@@ -143,6 +145,22 @@ func drawProgram(l luck, role string, number int, waves string, lock bool) *prog
 	return p
 }
 
+// drawTimes chooses the timeout, and how long the application needs to come up. So many percent of those with a probe need longer than a
+// hold. A bad value is probed until the timeout, which costs CPU time, so that is short where there is a probe.
+func (p *program) drawTimes(l luck, slowShare int) {
+	p.startsIn, p.timeout = warmUp, longTimeout
+	if !p.probe {
+		return
+	}
+	if !p.sharesProcess && l.percent(slowShare) {
+		p.startsIn = p.hold + 2*time.Second
+		if l.percent(25) { // longer than the default hold, but within its own
+			p.startsIn, p.hold = 12*time.Second, 13*time.Second
+		}
+	}
+	p.timeout = p.startsIn + oneOf(l, 4*time.Second, 4*time.Second, 7*time.Second, 29*time.Second)
+}
+
 // use gives the program another layout.
 func (p *program) use(l *layout) { p.layout, p.swap = l, p.swap && !l.isTemplate() }
 
@@ -152,7 +170,9 @@ func (p *program) features() []string {
 		"service": p.service, "check": p.check, "on_change": p.onChange, "probe": p.probe, "rollback": p.rollback, "swap": p.swap,
 		"share_output": p.shareOutput, "restart_lock": p.lock, "waves " + p.waves: p.waves != "",
 		"commands that name their host": p.namesHost, "two mirrors of one application": p.sharesProcess,
-		fmt.Sprint("hold ", p.hold): true, fmt.Sprint("check of ", p.checkTakes): p.check, fmt.Sprint("restart of ", p.restartTakes): p.onChange,
+		"a start after the hold": p.startsIn > p.hold, fmt.Sprint("start of ", p.startsIn): p.probe,
+		fmt.Sprint("timeout ", p.timeout): p.hasCommands(),
+		fmt.Sprint("hold ", p.hold):       true, fmt.Sprint("check of ", p.checkTakes): p.check, fmt.Sprint("restart of ", p.restartTakes): p.onChange,
 	}
 	return append([]string{p.layout.name}, those(slices.Sorted(maps.Keys(has)), func(name string) bool { return has[name] })...)
 }
@@ -284,11 +304,11 @@ func filesIn(dir string) fileTree {
 	return tree
 }
 
-// commandTimeout is longer than any command takes.
-const commandTimeout = 10 * time.Minute
+// longTimeout is longer than any command takes.
+const longTimeout = 10 * time.Minute
 
-// settings returns those that mirrors and templates share, by their names in the configuration.
-func (a *app) settings() map[string]string {
+// settings returns those that mirrors and templates share, by their names in the configuration. The timeout has another name as a flag.
+func (a *app) settings(timeoutName string) map[string]string {
 	s := map[string]string{}
 	set := func(wanted bool, name, value string) {
 		if wanted {
@@ -299,8 +319,7 @@ func (a *app) settings() map[string]string {
 	set(a.onChange, "on_change", a.commandLine(restartCommand))
 	set(a.probe, "probe", a.commandLine(probeCommand))
 	set(a.probe || a.waves != "", "hold", a.hold.String())
-	set(a.hasCommands() && a.service, "command_timeout", commandTimeout.String())
-	set(a.hasCommands() && !a.service, "timeout", commandTimeout.String())
+	set(a.hasCommands(), timeoutName, a.timeout.String())
 	set(a.rollback, "rollback", "true")
 	set(a.swap, "swap", "directory")
 	set(a.waves != "", "waves", a.waves)
@@ -330,13 +349,13 @@ func (a *app) target() string {
 	return a.dir
 }
 
-// entry returns the app as an entry of the agent's configuration.
-func (a *app) entry() string {
+// entry returns the app as an entry of the agent's configuration, or of the services file.
+func (a *app) entry(settings map[string]string) string {
 	fields := []string{fmt.Sprintf("name: %s, prefix: %q, dir: %s", a.name, a.source(), a.target())}
 	if a.isTemplate() {
 		fields[0] = fmt.Sprintf("name: %s, source: %s, destination: %s", a.name, a.source(), a.target())
 	}
-	for name, value := range a.settings() {
+	for name, value := range settings {
 		switch {
 		case name == "waves":
 			value = "[" + value + "]"
@@ -355,7 +374,7 @@ func (a *app) arguments() []string {
 	if a.isTemplate() {
 		args = []string{"render", a.source(), a.target(), "--follow"}
 	}
-	for name, value := range a.settings() {
+	for name, value := range a.settings("command_timeout") {
 		args = append(args, "--"+strings.ReplaceAll(name, "_", "-")+"="+value)
 	}
 	return append(args, "--state-dir", a.dir+".state")

@@ -16,8 +16,8 @@ import (
 // The commands of the applications are functions, which stand in for processes, so that they can take virtual time.
 
 const (
-	warmUp     = time.Second             // a probe fails for so long after a restart
-	incubation = 2500 * time.Millisecond // after a restart, a late sickness shows; it is within every hold
+	warmUp     = time.Second             // most applications need so long to come up
+	incubation = 1500 * time.Millisecond // a late sickness shows so long after that; it is within every hold
 )
 
 var errCommand = errors.New("exit status 1")
@@ -30,6 +30,7 @@ type machinery struct {
 	words     map[string]*word
 	processes map[*app]*process
 	dead      map[*node]bool
+	sluggish  map[*node]bool // its applications come up only after their timeout
 	delayed   map[*word]bool // the command that it makes slow has begun
 }
 
@@ -37,12 +38,16 @@ type machinery struct {
 type process struct {
 	loaded []string
 	upAt   time.Duration // when that ended; forever while it runs
+	starts time.Duration // how long it then needs to come up
 	needs  int           // it is down until it loads a word with this number or a higher one; 0: it needs none
 	ruined int           // the same after a word that ruins it, which the checks of other hosts do not see
 }
 
 func newMachinery(book *logbook) *machinery {
-	return &machinery{book: book, words: map[string]*word{}, processes: map[*app]*process{}, dead: map[*node]bool{}, delayed: map[*word]bool{}}
+	return &machinery{
+		book: book, words: map[string]*word{}, processes: map[*app]*process{},
+		dead: map[*node]bool{}, sluggish: map[*node]bool{}, delayed: map[*word]bool{},
+	}
 }
 
 // with runs a function that uses the fields.
@@ -67,9 +72,16 @@ func (a *app) commandLine(command string) string {
 // contextOf returns the context for the agent and the services of a host.
 func (m *machinery) contextOf(n *node) context.Context {
 	return trigger.WithStandIn(context.Background(), func(ctx context.Context, args, env []string) ([]byte, error) {
+		line := args[len(args)-1]
+		switch {
+		case strings.HasSuffix(line, wrongFlag):
+			return nil, errCommand
+		case slices.Contains(args, "follow"):
+			return n.units.step(ctx, args)
+		}
 		for _, a := range n.apps {
 			for _, command := range []string{checkCommand, restartCommand, probeCommand} {
-				if args[len(args)-1] == a.commandLine(command) {
+				if strings.HasPrefix(line, a.commandLine(command)) {
 					return m.run(ctx, a, command, env)
 				}
 			}
@@ -116,7 +128,10 @@ func (m *machinery) start(a *app, command string, env []string) (words []string,
 		words, takes = filesIn(variable(env, "SYNCAGENT_STAGED")).words(), a.checkTakes
 	case restartCommand:
 		words, takes = a.files().words(), a.restartTakes
-		p.loaded, p.upAt = words, forever
+		p.loaded, p.upAt, p.starts = words, forever, a.startsIn
+		if m.sluggish[a.node] {
+			p.starts = a.timeout + reaction
+		}
 	case probeCommand:
 		words = p.loaded
 	}
@@ -124,7 +139,7 @@ func (m *machinery) start(a *app, command string, env []string) (words []string,
 		w := m.words[text]
 		if w != nil && w.slows == command && !m.delayed[w] {
 			m.delayed[w] = true
-			takes += w.delay
+			takes = min(takes+w.delay, a.timeout-time.Second)
 		}
 	}
 	return words, takes
@@ -149,6 +164,8 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 	switch {
 	case has(typo):
 		return refused, false
+	case m.lacksPart(a, words):
+		return tooEarly, false
 	case command == checkCommand && a.lock && m.isPeerDown(a.node):
 		return refused, true
 	case command == checkCommand:
@@ -159,16 +176,28 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 		return refused, true
 	case command == restartCommand:
 		return succeeded, false
-	case has(sickness), has(lateSickness) && now >= p.upAt+incubation:
+	case has(sickness), has(lateSickness) && now >= p.upAt+p.starts+incubation:
 		return refused, false
-	case now < p.upAt+warmUp:
+	case now < p.upAt+min(p.starts, a.timeout):
 		return tooEarly, false
+	case now < p.upAt+p.starts:
+		return refused, true
 	case m.isRestarting(a, now) && now < p.upAt+a.hold-a.restartTakes-warmUp: // a later probe can still pass in time
 		return tooEarly, false
 	case m.isRestarting(a, now):
 		return refused, true
 	}
 	return succeeded, false
+}
+
+// lacksPart reports whether one of some words needs another one, which a partner of the application has not put in place yet.
+func (m *machinery) lacksPart(a *app, words []string) bool {
+	return slices.ContainsFunc(words, func(text string) bool {
+		w := m.words[text]
+		return w != nil && w.needs != nil && slices.ContainsFunc(a.partners(), func(partner *app) bool {
+			return !slices.Contains(partner.files().words(), w.needs.String())
+		})
+	})
 }
 
 // noteRuin records whether the words that an application has just loaded ruin it, or end that.

@@ -92,6 +92,14 @@ func (d *deploy) delay() (sum time.Duration) {
 	return sum
 }
 
+// concerns reports whether a deploy changes a path that an application uses.
+func (d *deploy) concerns(a *app) bool { return slices.ContainsFunc(d.change.paths(), a.uses) }
+
+// hasDependentParts reports whether a word of the deploy needs another one.
+func (d *deploy) hasDependentParts() bool {
+	return slices.ContainsFunc(d.change.paths(), func(p string) bool { return d.change[p] != nil && d.change[p].needs != nil })
+}
+
 // after returns the values with the change.
 func (d *deploy) after() stock { return d.before.with(d.change) }
 

@@ -44,6 +44,8 @@ type node struct {
 	apps     []*app
 	readable []string // prefixes; a host that may read / may also write there
 	special  bool     // it has overrides, where its role has such templates
+	follows  bool     // it gets its services from the services file
+	units    *units   // nil unless it follows that file
 	late     bool     // it has yet to join
 	joined   time.Duration
 	logFile  *os.File // of its agent and its services
@@ -99,6 +101,9 @@ func (e *estate) draw() {
 	for i, size := range sizes {
 		r := e.drawRole(l, []string{"web", "lb", "db"}[i], size, waves, len(sizes) > 1 && l.percent(60))
 		subject.shape(l, &r, i)
+		for _, p := range r.programs {
+			p.drawTimes(l, subject.slowShare)
+		}
 		e.addRole(r)
 	}
 	if subject == anySubject && len(e.nodes) > 3 && l.percent(20) {
@@ -119,6 +124,7 @@ type role struct {
 	programs []*program
 	waves    string // of those programs that have any
 	grows    bool   // its last host joins later
+	follows  bool   // its first host gets its services from the services file; at most one role has such a host
 	reads    string // a prefix that its hosts may read, besides what they use; may be empty
 	special  []int  // the indexes of the hosts with overrides
 }
@@ -164,9 +170,13 @@ func (e *estate) addRole(r role) {
 		e.features = append(e.features, p.features()...)
 	}
 	e.features = append(e.features, "role that reads "+cmp.Or(r.reads, "what it uses"))
+	if r.follows {
+		e.features = append(e.features, "a host that follows the services file")
+	}
 	for i := range r.size {
 		n := e.newNode(fmt.Sprint(r.name, i+1), r.name)
 		n.special, n.late = slices.Contains(r.special, i), r.grows && i == r.size-1
+		n.follows = r.follows && i == 0
 		for _, p := range r.programs {
 			a := &app{program: p, node: n, dir: filepath.Join(n.dir, p.name)}
 			n.apps, e.machinery.processes[a] = append(n.apps, a), &process{}
@@ -227,6 +237,9 @@ func (e *estate) install(nodes ...*node) {
 		n.identify()
 		n.late, n.joined = false, e.book.now()
 		e.configure(n)
+		if n.follows {
+			e.optIn(n)
+		}
 		for _, a := range those(n.apps, (*app).listsPins) {
 			if e.nodes[0].try("get", a.expand(pinAnchor)).code != 0 {
 				e.nodes[0].run("put", a.expand(pinAnchor), "anchor")
@@ -247,7 +260,7 @@ func (e *estate) configure(n *node) {
 			must(e.t, os.WriteFile(a.source(), []byte(a.expand(a.text)), 0o644))
 		}
 		if !a.service {
-			entries[a.isTemplate()] = append(entries[a.isTemplate()], a.entry())
+			entries[a.isTemplate()] = append(entries[a.isTemplate()], a.entry(a.settings("timeout")))
 		}
 	}
 	text, err := os.ReadFile(n.config())
@@ -263,6 +276,9 @@ func (e *estate) policy() string {
 	var text strings.Builder
 	for _, n := range e.members() {
 		fmt.Fprintf(&text, "identity %s %s\n%[1]s peer\n", n.name, n.key)
+		if n.follows {
+			fmt.Fprintf(&text, "group %s %s\n%[1]s /syncagent/services read\n", followerGroup, n.name)
+		}
 		if n.mayRead("/") {
 			fmt.Fprintf(&text, "%s / rw\n", n.name)
 			continue
@@ -297,6 +313,11 @@ func (e *estate) boot(n *node) {
 }
 
 func (e *estate) startServices(n *node) {
+	if n.follows {
+		n.units.boot()
+		n.stopServices = n.units.halt
+		return
+	}
 	ctx, cancel := context.WithCancel(n.ctx)
 	var services sync.WaitGroup
 	for _, a := range those(n.apps, func(a *app) bool { return a.service }) {
@@ -311,16 +332,22 @@ func (e *estate) startServices(n *node) {
 // supervise runs a service, and starts it again if it ends, as systemd does.
 func (e *estate) supervise(ctx context.Context, a *app) {
 	for ctx.Err() == nil {
-		r := a.node.tryBy(ctx, transport(a.node.serviceCall), a.arguments()...)
-		_, err := a.node.logFile.WriteString(r.stderr)
-		if err != nil {
-			e.t.Error(err)
-		}
+		r := e.runService(ctx, a.node, a.arguments())
 		if ctx.Err() == nil {
 			e.book.note("the service %s has ended with exit code %d: %s", a, r.code, lastLine(r))
 			time.Sleep(2 * time.Second)
 		}
 	}
+}
+
+// runService runs a command as a service of a host, and adds its output to the log.
+func (e *estate) runService(ctx context.Context, n *node, args []string) result {
+	r := n.tryBy(ctx, transport(n.serviceCall), args...)
+	_, err := n.logFile.WriteString(r.stderr)
+	if err != nil {
+		e.t.Error(err)
+	}
+	return r
 }
 
 // serviceCall takes a call of a service to the agent.

@@ -20,6 +20,7 @@ type history struct {
 	stock   stock   // what the store has
 	deploys []*deploy
 	forced  []forcing
+	applied []application
 	erased  []string // paths whose mode is forgotten once they have no value
 
 	opened time.Duration // when the chapter began
@@ -67,6 +68,10 @@ func (h *history) begin(first stock) {
 	}
 	h.driver.run("batch", h.batchFile(h.stock))
 	h.install(h.members()[1:]...)
+	if fromFile := those(h.apps(), (*app).isFromFile); len(fromFile) > 0 {
+		h.pass(2*time.Second, nil) // a wait counts only a host whose follower has reported
+		h.applyServices(fromFile[0], noEdit)
+	}
 	h.requireProgress()
 	h.addOverrides()
 }
@@ -77,6 +82,9 @@ func (h *history) unfold() {
 	for i, c := range h.plot {
 		h.luck = newLuck(h.seed, 2+i) // so that a race in one chapter does not change the next
 		driver, aims := h.nodes[0], h.aimsOf(c)
+		if len(aims) == 0 { // the host that it needs has joined in an earlier chapter
+			continue
+		}
 		if c.suits == nil {
 			driver = oneOf(h.luck, those(h.members(), func(n *node) bool { return n.mayRead("/") })...)
 		}
@@ -101,8 +109,11 @@ func (h *history) open(driver *node, name string) {
 	h.book.note("--- %s; the operator works on %s", name, driver.name)
 }
 
-// slowness returns by how much the words of this chapter make commands slower.
+// slowness returns by how much slow starts, and the words of this chapter, can delay a change.
 func (h *history) slowness() (sum time.Duration) {
+	for _, a := range those(h.apps(), func(a *app) bool { return a.startsIn > warmUp }) {
+		sum += a.startsIn + a.hold
+	}
 	for _, d := range h.deploys {
 		if d.began >= h.opened || d.before == nil {
 			sum += d.delay()

@@ -129,6 +129,8 @@ func (h *history) requireProgress() {
 	if left != "" && len(h.forced) > confirmed && h.wasDisturbed(h.opened, forever) { // the operator confirms on one host after the other
 		left = h.await(limit, objection)
 	}
+	h.requireFewRestarts()
+	h.requireRefusalsLast()
 	h.requireSpread()
 	h.requireLock()
 	h.requirePace()
@@ -175,7 +177,11 @@ func (h *history) unfinished() string {
 		if len(s.Alarms) > 0 {
 			return fmt.Sprintf("%s has the alarms %v", n.name, s.Alarms)
 		}
-		if len(those(s.Mirrors, func(m mirrorState) bool { return m.State == "ok" })) != len(n.apps) {
+		mirrors := len(n.apps)
+		if n.follows {
+			mirrors++
+		}
+		if len(those(s.Mirrors, func(m mirrorState) bool { return m.State == "ok" })) != mirrors {
 			return fmt.Sprintf("the mirrors of %s are %v", n.name, s.Mirrors)
 		}
 		if len(n.connected()) < len(h.members())-1 {

@@ -282,7 +282,7 @@ func (h *history) hasWavesToItself(d *deploy, a *app) bool {
 
 // requireOneRestart requires that a good change restarts each application once, and only if it is concerned.
 func (h *history) requireOneRestart(d *deploy, turns []turn, until time.Duration) {
-	if !d.stored || h.isHarmful(d.after()) {
+	if !d.stored || h.isHarmful(d.after()) || d.hasDependentParts() { // the law of restarts bounds these
 		return
 	}
 	for _, r := range those(h.book.since(d.began), func(r appRun) bool { return r.command == restartCommand && r.at < until }) {

@@ -40,7 +40,7 @@ const (
 	stillRuns outcome = "runs"
 	succeeded outcome = "passed"
 	refused   outcome = "failed"
-	tooEarly  outcome = "early"  // a probe has failed because the application is still coming up
+	tooEarly  outcome = "early"  // the application is still coming up, or another part of the write is still on its way
 	cutShort  outcome = "killed" // by its timeout, or because its mirror was stopped
 )
 

@@ -31,6 +31,7 @@ func (h *history) requireSpread() {
 			h.seen.add("bad change", "tried, and failed a command")
 		}
 		h.requireOneHost(w)
+		h.requireTestedStart(w)
 		loads := h.loadsOf(w)
 		for i, l := range loads {
 			if l.notices(w) {
@@ -65,6 +66,28 @@ func (h *history) requireOneHost(w *word) {
 			h.breach("spread", "%v harms all roles, but %s has tried it at %v, and %s had at %v", w, second.app, second.at, tries[0].app, tries[0].at)
 		}
 		h.excuse(excuse)
+	}
+}
+
+// requireTestedStart requires that a new host with waves does not start with a bad word that the other hosts of its program notice too.
+// It would have no files to go back to.
+func (h *history) requireTestedStart(w *word) {
+	for _, a := range those(h.apps(), func(a *app) bool { return a.node.joined >= h.opened && a.waves != "" && a.notices(w) }) {
+		runs := those(h.book.all(), func(r appRun) bool { return r.app == a && (r.command == restartCommand || r.failed()) })
+		if len(runs) == 0 {
+			continue
+		}
+		couldTell := func(peer *app) bool {
+			isThere := !h.troubled(peer.node, a.node.joined, runs[0].at, troubleKind.silences) && !h.troubled(peer.node, a.node.joined, runs[0].at, servicesOff.is)
+			return isThere && peer.suffersFrom(w.deploy.after()) && peer.uses(w.path)
+		}
+		if !slices.ContainsFunc(h.peersOf(a), couldTell) || h.troubled(a.node, a.node.joined, runs[0].at, networkCut.is) {
+			continue
+		}
+		h.seen.add("judged", "first files of a host that joins during a bad change")
+		if runs[0].has(w) && !runs[0].blameless && !(w.deploy.isRollout() && w.deploy.hasStepped(a.node)) {
+			h.breach("spread", "%s is new, and has started with %v, which no host had passed", a, w)
+		}
 	}
 }
 

@@ -18,7 +18,9 @@ import (
 // withStory runs a story in a fleet at rest, and has it judged to the end. The first values include the optional ones that are named.
 func withStory(t *testing.T, roles []role, optional string, tell func(*history)) {
 	testkit.Slow(t)
-	t.Parallel()
+	if !slices.ContainsFunc(roles, func(r role) bool { return r.follows }) { // see units
+		t.Parallel()
+	}
 	withHistory(t, 1, tally{}, func(h *history) {
 		for _, r := range roles {
 			for i, p := range r.programs {
@@ -41,8 +43,12 @@ func withStory(t *testing.T, roles []role, optional string, tell func(*history))
 // programOf returns a program with on_change, a layout and some more features.
 func programOf(layoutName, waves, features string) *program {
 	has := func(name string) bool { return slices.Contains(strings.Fields(features), name) }
+	timeout := longTimeout
+	if has("probe") {
+		timeout = 5 * time.Second
+	}
 	return &program{
-		layout: layoutOf(layoutName), waves: waves, hold: 3 * time.Second,
+		layout: layoutOf(layoutName), waves: waves, hold: 3 * time.Second, startsIn: warmUp, timeout: timeout,
 		onChange: true, check: has("check"), probe: has("probe"), rollback: has("rollback"), lock: has("lock"), service: has("service"),
 	}
 }

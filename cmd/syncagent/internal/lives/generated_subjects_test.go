@@ -14,12 +14,14 @@ type subject struct {
 	first *chapter                     // of every seed; may be nil
 	deck  []*chapter                   // the chapters that take turns
 	hand  int                          // so many of them make a history
+
+	slowShare int // percent of the applications with a probe that are slow to come up
 }
 
 var subjects = []*subject{
 	{
 		name: "waves", sizes: [][]int{{3}, {2, 2}, {4}, {3}, {3, 2}, {4}, {2, 2}, {3, 1}, {5}}, shape: shapeForWaves,
-		first: laterHostChapter, hand: 3,
+		first: laterHostChapter, hand: 3, slowShare: 15,
 		deck: []*chapter{
 			stoppedChapter, overrideChapter, silentCanaryChapter, ruinChapter, slowChapter, stoppedChapter, overrideChapter, mixedChapter,
 			deadCanaryChapter, ruinChapter, stoppedChapter, slowChapter, absenceChapter,
@@ -27,7 +29,7 @@ var subjects = []*subject{
 	},
 	{
 		name: "rollouts", sizes: [][]int{{3}, {2, 2}, {2, 1}, {1, 2, 1}, {4}, {1, 1, 1}, {2, 2}, {3, 1}, {1, 2}, {2, 2, 1}}, shape: shapeForRollouts,
-		first: goodRolloutChapter, hand: 4,
+		first: goodRolloutChapter, hand: 4, slowShare: 15,
 		deck: []*chapter{
 			badRolloutChapter, bystanderChapter, overwriteChapter, resumeChapter, silentStepChapter,
 			badRolloutChapter, rivalChapter, leftOutChapter, bystanderChapter, twoAdminsChapter, mixedChapter,
@@ -35,10 +37,18 @@ var subjects = []*subject{
 	},
 	{
 		name: "locks", sizes: [][]int{{3}, {2}, {3}, {2, 1}, {3}, {2}, {3}}, shape: shapeForLocks,
-		hand: 5,
+		hand: 5, slowShare: 10,
 		deck: []*chapter{
 			failingHolderChapter, wayBackChapter, blockedLockChapter, checkInPlaceChapter, twoMirrorsChapter,
 			troubledHolderChapter, revivalChapter, forcedLockChapter, mixedChapter,
+		},
+	},
+	{
+		name: "starts", sizes: [][]int{{2}, {2}, {3}, {2}, {2}, {1}, {2}}, shape: shapeForStarts,
+		hand: 4, slowShare: 45,
+		deck: []*chapter{
+			trialInProbeChapter, joinInLockChapter, partsChapter, calmChapter, servicesFileChapter,
+			trialInProbeChapter, joinInLockChapter, lateStartChapter, partsChapter, servicesFileChapter, mixedChapter,
 		},
 	},
 }
@@ -48,7 +58,7 @@ var anySubject = &subject{
 	name:  "anything",
 	sizes: [][]int{{2}, {2}, {2}, {3}, {3}, {3}, {3}, {4}, {4}, {5}, {2, 1}, {2, 1}, {2, 1}, {2, 1}, {3, 1}, {3, 1}, {2, 2}, {2, 2}, {1, 1, 1}, {2, 1, 1}},
 	shape: func(luck, *role, int) {},
-	first: calmChapter, hand: 2,
+	first: calmChapter, hand: 2, slowShare: 20,
 	deck: []*chapter{mixedChapter, slowChapter, mixedChapter, twoAdminsChapter, absenceChapter, mixedChapter, revivalChapter},
 }
 
@@ -134,5 +144,32 @@ func shapeForLocks(l luck, r *role, i int) {
 		if shared {
 			p.restartTakes = min(p.restartTakes, warmUp/2)
 		}
+	}
+}
+
+// shapeForStarts gives a role an application with a probe, and often a mirror of its certificate. One host often follows the services
+// file, and under a lock another one joins later.
+func shapeForStarts(l luck, r *role, _ int) {
+	r.reads = oneOf(l, "/", topPrefix, topPrefix)
+	r.programs = r.programs[:1]
+	first := r.programs[0]
+	if first.onlyService || first.prefix == certsPrefix || first.prefix == appsPrefix || l.percent(60) {
+		first.use(roleLayout)
+	}
+	if l.percent(60) {
+		r.programs = append(r.programs, drawProgram(l, r.name, 2, r.waves, false))
+		r.programs[1].use(certsLayout)
+	}
+	waves, lock := oneOf(l, "", "1,all", "1,all", r.waves), r.size > 1 && l.percent(45)
+	r.follows = l.percent(60)
+	for _, p := range r.programs {
+		p.onChange, p.lock, p.check, p.sharesProcess = true, lock, l.percent(60), false
+		p.waves, p.shareOutput = waves, p.shareOutput && waves != ""
+		p.service = r.follows && l.percent(50)
+		p.hold = 3 * time.Second
+	}
+	first.probe, first.service = l.percent(85), r.follows
+	if lock && r.size == 2 {
+		r.size, r.grows = r.size+1, true
 	}
 }

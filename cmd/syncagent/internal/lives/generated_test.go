@@ -23,11 +23,12 @@ import (
 //	record    what those commands have seen, and what the operator has done
 //	fleet     roles, hosts and rights
 //	history   the operator's changes, repairs and erasures
-//	chapters  the kinds of stories of which a history is made; those about waves, rollouts and locks have files of their own
+//	chapters  the kinds of stories of which a history is made; those about waves, rollouts, locks and starts have files of their own
 //	subjects  which fleets and chapters a seed gets
 //	deploy    the commands that make one change
+//	services  the services file, which one host may follow
 //	troubles  what happens to hosts meanwhile
-//	laws      the judge, with spread, pace, lock and secrecy in files of their own
+//	laws      the judge, with spread, pace, restarts, lock and secrecy in files of their own
 //	limits    its exceptions
 //	stories   rare histories that are written out
 //
@@ -37,14 +38,14 @@ import (
 var (
 	firstSeed     = flag.Uint64("seed", 0, "the first seed of the generated deploys and commits; 0: that of SYNCAGENT_TEST_SEED")
 	seedCount     = flag.Uint64("seeds", 2, "number of seeds of the generated deploys")
-	deployFeature = flag.String("deploys.with", "", "skip the generated fleets that have no feature with this in its name")
+	deployFeature = flag.String("deploys.with", "", "run only the generated fleets with these parts of the names of features, such as restart_lock+no waves")
 	deployStop    = flag.Bool("deploys.stop", false, "end the generated deploys at the first seed that fails")
 	deployTrace   = flag.Bool("deploys.trace", false, "print the history of a generated fleet even if it passes")
 )
 
+// TestGeneratedDeploys is not parallel, because a fleet may have a host with units.
 func TestGeneratedDeploys(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	first, seen := *firstSeed, tally{}
 	if first == 0 {
 		first = testkit.Seed(t)
@@ -63,8 +64,11 @@ func judgeSeed(t *testing.T, seed uint64, seen tally) {
 	withHistory(t, seed, seen, func(h *history) {
 		h.estate.draw()
 		h.draw()
-		if !slices.ContainsFunc(h.features, func(f string) bool { return strings.Contains(f, *deployFeature) }) {
-			h.t.Skip("the fleet lacks the feature")
+		for wanted := range strings.SplitSeq(*deployFeature, "+") {
+			text, without := strings.CutPrefix(wanted, "no ")
+			if slices.ContainsFunc(h.features, func(f string) bool { return strings.Contains(f, text) }) == without {
+				h.t.Skip("the fleet has other features")
+			}
 		}
 		for _, feature := range h.features {
 			seen.add("feature", feature)

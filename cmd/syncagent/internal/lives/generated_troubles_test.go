@@ -16,16 +16,18 @@ import (
 type troubleKind string
 
 const (
-	hostOff      troubleKind = "a host is off"
-	hostReboots  troubleKind = "a host reboots"
-	hostJoins    troubleKind = "a host joins"
-	agentRestart troubleKind = "an agent restarts"
-	networkCut   troubleKind = "the network is cut"
-	slowServices troubleKind = "calls of services are delayed"
-	servicesOff  troubleKind = "the services of a host are stopped"
-	appsDead     troubleKind = "the applications of a host are dead"
-	localEdit    troubleKind = "a file is edited locally"
-	maintenance  troubleKind = "a host is marked for maintenance"
+	hostOff       troubleKind = "a host is off"
+	hostReboots   troubleKind = "a host reboots"
+	hostJoins     troubleKind = "a host joins"
+	agentRestart  troubleKind = "an agent restarts"
+	networkCut    troubleKind = "the network is cut"
+	slowServices  troubleKind = "calls of services are delayed"
+	servicesOff   troubleKind = "the services of a host are stopped"
+	appsDead      troubleKind = "the applications of a host are dead"
+	localEdit     troubleKind = "a file is edited locally"
+	maintenance   troubleKind = "a host is marked for maintenance"
+	slowStart     troubleKind = "applications come up only after their timeout"
+	servicesTrial troubleKind = "a host tries a services file"
 )
 
 var troubleKinds = []troubleKind{
@@ -34,7 +36,7 @@ var troubleKinds = []troubleKind{
 
 // isMild reports whether a host still counts as healthy, so that a good change must succeed.
 func (k troubleKind) isMild() bool {
-	return k != hostOff && k != networkCut && k != appsDead && k != maintenance && k != servicesOff
+	return k != hostOff && k != networkCut && k != appsDead && k != maintenance && k != servicesOff && k != slowStart
 }
 
 // silences reports whether the host does not answer some others.
@@ -244,6 +246,12 @@ func (ts *troubles) begin(t *trouble) (end func()) {
 	case appsDead:
 		ts.machinery.with(func() { ts.machinery.dead[n] = true })
 		return func() { ts.machinery.with(func() { delete(ts.machinery.dead, n) }) }
+	case slowStart:
+		set := func(slow bool) {
+			ts.machinery.with(func() { forEach(t.nodes, func(n *node) { ts.machinery.sluggish[n] = slow }) })
+		}
+		set(true)
+		return func() { set(false) }
 	case maintenance:
 		mark := n.lockPrefix() + "/" + n.name + "/maintenance"
 		ts.nodes[0].run("put", mark, "yes")

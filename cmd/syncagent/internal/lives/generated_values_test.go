@@ -63,8 +63,10 @@ type word struct {
 
 	batch []*word // the words that the same write gives to all hosts of a role, each below its own name; nil: it is alone
 
+	needs *word // of the same write: commands fail unless the partners of their application have it in their files; may be nil
+
 	slows string        // the command that takes longer on the first host that has the word; empty: none
-	delay time.Duration // by so much
+	delay time.Duration // by so much, as far as its timeout allows
 
 	readsOld bool          // as an edition, it reads the value "old"
 	expires  time.Duration // by the clock of the record; 0: never
