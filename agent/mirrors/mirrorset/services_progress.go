@@ -51,9 +51,11 @@ func (s *serviceInfo) singleValue() string { return state.OnlyValue(s.Mode, s.Pr
 // takes reports whether the files of the service show a path.
 func (one *service) takes(path string) bool { return one.selection()(path) }
 
-// mayShow reports whether the service has to be asked about a path. A template in the store may lie outside its prefix.
+// mayShow reports whether the service has to be asked about a path. A template in the store may lie outside its prefix, and a service
+// reports that path only with its first text.
 func (one *service) mayShow(path string) bool {
-	return record.Covers(one.Prefix, path) || record.AnyCovers(one.Uses, path)
+	hasNoText := one.Mode == api.ModeTemplate && len(one.Uses) == 0
+	return hasNoText || record.Covers(one.Prefix, path) || record.AnyCovers(one.Uses, path)
 }
 
 // hasAnswered reports whether the service has said how far it is with a version, or that it has no file for the path.
