@@ -29,8 +29,8 @@ const longestWait = 10 * time.Minute
 // ErrUnconfirmed is returned when the values are stored, but a host outside the steps has refused them, or may not have them.
 var ErrUnconfirmed = errors.New("the change is stored, but not confirmed by all hosts outside the steps")
 
-// Without returns the hosts that were off at the end of the rollout, or whose mirror was paused or stopped, with the reason. They get the
-// change when they are back.
+// Without returns the hosts that were off at the end of the rollout, whose mirror was paused or stopped, or that may have got a later
+// write in its place, with the reason.
 func (d *Steps) Without() []string { return d.without }
 
 // awaitBystanders waits until the bystanders that answer have loaded the last write, for as long as a step may take.
@@ -60,7 +60,7 @@ func (d *Steps) awaitBystanders(ctx context.Context, s *Status) error {
 			r = outcome{lacking: []string{"they could not be asked: " + err.Error()}, mayChange: mayBeStarting(err)}
 		}
 		if len(r.lacking) == 0 {
-			d.without = append(d.without, r.switchedOff...)
+			d.without = append(d.without, r.unseen...)
 			return nil
 		}
 		if !r.mayChange || time.Until(end) <= askEvery || !pause.For(ctx, askEvery/4) {
@@ -71,9 +71,9 @@ func (d *Steps) awaitBystanders(ctx context.Context, s *Status) error {
 
 // outcome names the hosts that have not loaded the last write, with the reason.
 type outcome struct {
-	switchedOff []string // their mirror is paused or stopped, so they count as off
-	lacking     []string // all others
-	mayChange   bool     // one of lacking has not failed, so waiting longer may help
+	unseen    []string // waiting cannot show it: their mirror is paused or stopped, or they have a later write
+	lacking   []string // all others
+	mayChange bool     // one of lacking has not failed, so waiting longer may help
 }
 
 // waitFor waits for some hosts to load the last write.
@@ -90,10 +90,14 @@ func (d *Steps) waitFor(ctx context.Context, s *Status, ids []string, timeout ti
 	for _, h := range r.Msg.GetHosts() {
 		stored := h.GetStage() >= apiv1.Stage_STAGE_STORED
 		done := slices.Contains(r.Msg.GetStored(), h.GetName()) || (stored && h.GetUnmirrored() && h.GetError() == "")
+		isOvertaken := h.GetVersion() > s.ended && !strings.HasPrefix(h.GetVersion(), s.ended) // a later version satisfies a wait
 		switch {
-		case done || !slices.Contains(ids, h.GetPeerId()):
+		case !slices.Contains(ids, h.GetPeerId()):
+		case done && isOvertaken && !h.GetUnmirrored():
+			out.unseen = append(out.unseen, h.GetName()+" (a later write has replaced the change or a part of it)")
+		case done:
 		case reasons.Of(h.GetReason()).SwitchedOff():
-			out.switchedOff = append(out.switchedOff, fmt.Sprintf("%s (%s)", h.GetName(), h.GetError()))
+			out.unseen = append(out.unseen, fmt.Sprintf("%s (%s)", h.GetName(), h.GetError()))
 		default:
 			out.lacking = append(out.lacking, h.GetName()+": "+cmp.Or(h.GetError(), h.GetWaiting(), "it is not done"))
 			out.mayChange = out.mayChange || !stored || h.GetError() == ""

@@ -37,7 +37,7 @@ func TestHostIsSwitchedOffByItsReasonAndNotByItsWords(t *testing.T) {
 		host := &apiv1.HostProgress{PeerId: "1", Stage: apiv1.Stage_STAGE_STORED, Error: c.words, Reason: reasons.Message(holdup.Reason{Kind: c.kind})}
 		d := &Steps{Client: &client.Client{KV: stuckKV{host: host}}}
 		out, err := d.waitFor(t.Context(), &Status{}, []string{"1"}, time.Second)
-		if err != nil || (len(out.switchedOff) == 1) != c.off || (len(out.lacking) == 1) == c.off {
+		if err != nil || (len(out.unseen) == 1) != c.off || (len(out.lacking) == 1) == c.off {
 			t.Errorf("%+v: %+v, %v", c, out, err)
 		}
 	}
