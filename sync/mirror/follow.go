@@ -137,6 +137,9 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if s.lock.beginWork() {
 			s.stepper.RetryNext()
 		}
+		if s.lock.takeWaited() {
+			s.markAll()
+		}
 		allowed, err := s.stepper.AllowRetry()
 		if err != nil {
 			return synced, err

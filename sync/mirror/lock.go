@@ -31,12 +31,13 @@ const (
 	lockAfterCrash = 5 * time.Second
 )
 
-// locker asks for the lock. It outlasts the sessions. A nil one permits everything. Only the goroutine of Run uses its two plain flags.
+// locker asks for the lock. It outlasts the sessions. A nil one permits everything. Only the goroutine of Run uses its plain flags.
 type locker struct {
 	permits   func() bool
 	check     *clearance
 	deferred  bool // this pass has left something undone for lack of the lock
 	postponed bool // it has left a run that is owed, because the check fails
+	waited    bool // its step has got the lock after a wait, and is to be planned again from the files as they are
 
 	rests   atomic.Bool // no pass runs, and none waits for the lock
 	lookout atomic.Pointer[lookout]
@@ -84,10 +85,19 @@ func (l *locker) beginWork() (again bool) {
 	return again
 }
 
+// takeWaited reports whether the last pass has ended with a wait for the lock, in which it saw no local edits.
+func (l *locker) takeWaited() bool {
+	if l == nil || !l.waited {
+		return false
+	}
+	l.waited = false
+	return true
+}
+
 // endWork is called before the mirror waits.
 func (l *locker) endWork() {
 	if l != nil {
-		l.rests.Store(!l.deferred)
+		l.rests.Store(!l.deferred && !l.waited)
 	}
 }
 
@@ -154,6 +164,8 @@ func (o *Options) runsCommandFor(path string) bool {
 
 // lockForCheck is called before the check of a step that changes these files, and reports whether the step goes on. Outside the lock,
 // a check could fail only because another host restarts, and its pass would be old by the time of the command.
+//
+// A step that has waited does not go on either. Its commands would test it with the local edits of that time, which are reverted next.
 func (a *applier) lockForCheck(ctx context.Context, paths []string) (goesOn bool, err error) {
 	if !a.lockCheck.applies() {
 		return true, nil
@@ -164,11 +176,9 @@ func (a *applier) lockForCheck(ctx context.Context, paths []string) (goesOn bool
 		a.lockCheck.excuse()
 	}
 	if len(paths) > 0 && !a.stepper.IsUrgent() && !a.lock.permits() {
-		granted, err := a.rollback.awaitLock(ctx)
-		if !granted {
-			a.todo.outdate(1) // the next pass plans the step again
-			return false, err
-		}
+		a.lock.waited, err = a.rollback.awaitLock(ctx)
+		a.todo.outdate(1) // the next pass plans the step again
+		return false, err
 	}
 	a.lockCheck.beforeCheck()
 	return true, nil
