@@ -159,6 +159,9 @@ func (p *program) drawTimes(l luck, slowShare int) {
 		}
 	}
 	p.timeout = p.startsIn + oneOf(l, 4*time.Second, 4*time.Second, 7*time.Second, 29*time.Second)
+	if p.sharesProcess { // the restart by another mirror must fit in
+		p.timeout = max(p.timeout, 8*time.Second)
+	}
 }
 
 // use gives the program another layout.

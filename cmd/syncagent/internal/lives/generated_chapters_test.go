@@ -168,12 +168,17 @@ func (h *history) awaitRun(is func(appRun) bool) *app {
 	return nil
 }
 
-// awaitFailure is awaitRun for a command that fails. It does not wait unless a value in the store does harm.
+// awaitFailure is awaitRun for a command that fails. It does not wait unless a value in the store does harm. A probe has failed
+// only when its timeout is over.
 func (h *history) awaitFailure() *app {
 	if !h.isHarmful(h.stock) {
 		return nil
 	}
-	return h.awaitRun(appRun.failed)
+	a := h.awaitRun(appRun.failed)
+	if a != nil && lastRun(h.book.since(h.opened), a, probeCommand).failed() {
+		h.pass(a.timeout, nil)
+	}
+	return a
 }
 
 // deploySlowly makes a change that keeps a command of the first host busy for longer than the timers of the waves. Meanwhile another file

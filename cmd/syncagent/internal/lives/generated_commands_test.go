@@ -178,11 +178,11 @@ func (m *machinery) finish(a *app, command string, words []string) (result outco
 		return succeeded, false
 	case has(sickness), has(lateSickness) && now >= p.upAt+p.starts+incubation:
 		return refused, false
-	case now < p.upAt+min(p.starts, a.timeout):
+	case now < p.upAt+min(p.starts, a.timeout-time.Second):
 		return tooEarly, false
 	case now < p.upAt+p.starts:
 		return refused, true
-	case m.isRestarting(a, now) && now < p.upAt+a.hold-a.restartTakes-warmUp: // a later probe can still pass in time
+	case m.isRestarting(a, now) && now < p.upAt+a.timeout-a.restartTakes-warmUp: // a later probe can still pass in time
 		return tooEarly, false
 	case m.isRestarting(a, now):
 		return refused, true

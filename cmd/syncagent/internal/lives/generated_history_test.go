@@ -27,8 +27,6 @@ type history struct {
 	atRest stock         // the values at that time
 
 	rewritten time.Duration          // when values that were wrongly blamed were last written again
-	blamers   map[*app]time.Duration // when that was last done for each application
-	overruled time.Duration          // when such values were last forced
 	rests     bool                   // nothing has been deployed since the fleet came to rest
 
 	lockJudged int // so many runs
@@ -42,7 +40,7 @@ type forcing struct {
 }
 
 func newHistory(e *estate) *history {
-	return &history{troubles: &troubles{estate: e}, stock: stock{}, blamers: map[*app]time.Duration{}, luck: newLuck(e.seed, 1)}
+	return &history{troubles: &troubles{estate: e}, stock: stock{}, luck: newLuck(e.seed, 1)}
 }
 
 // draw chooses what the seed leans to, and its chapters.
@@ -111,13 +109,19 @@ func (h *history) open(driver *node, name string) {
 
 // slowness returns by how much slow starts, and the words of this chapter, can delay a change.
 func (h *history) slowness() (sum time.Duration) {
-	for _, a := range those(h.apps(), func(a *app) bool { return a.startsIn > warmUp }) {
-		sum += a.startsIn + a.hold
-	}
+	sum = h.slowStarts()
 	for _, d := range h.deploys {
 		if d.began >= h.opened || d.before == nil {
 			sum += d.delay()
 		}
+	}
+	return sum
+}
+
+// slowStarts returns how long the applications that are slow to come up need for a change, one after the other.
+func (h *history) slowStarts() (sum time.Duration) {
+	for _, a := range those(h.apps(), func(a *app) bool { return a.startsIn > warmUp }) {
+		sum += a.startsIn + a.hold
 	}
 	return sum
 }
@@ -368,19 +372,4 @@ func (h *history) confirmRemovals() {
 func (h *history) confirm(a *app) {
 	h.forced = append(h.forced, forcing{a, h.book.now()})
 	h.book.note("%v", a.node.try("mirror", "confirm", a.target(), "-y"))
-}
-
-// confirmOnNextHost goes on after a good change was forced on the host that had refused it. That skips its tests, so the change stays
-// stopped for the others, and these hosts may not write the marker of --all-hosts.
-func (h *history) confirmOnNextHost() {
-	if h.overruled <= h.opened || len(h.book.since(h.book.now()-time.Minute)) > 0 {
-		return
-	}
-	for _, a := range h.apps() {
-		if slices.Contains(a.node.condition().Mirrors, mirrorState{a.target(), "held"}) {
-			h.excuse(shortHold)
-			h.confirm(a)
-			return
-		}
-	}
 }

@@ -121,14 +121,9 @@ func (h *history) requireProgress() {
 	objection := func() string {
 		h.confirmRemovals()
 		h.rewriteIfBlamed()
-		h.confirmOnNextHost()
 		return h.unfinished()
 	}
-	confirmed := len(h.forced)
 	left := h.await(limit, objection)
-	if left != "" && len(h.forced) > confirmed && h.wasDisturbed(h.opened, forever) { // the operator confirms on one host after the other
-		left = h.await(limit, objection)
-	}
 	h.requireFewRestarts()
 	h.requireRefusalsLast()
 	h.requireSpread()
@@ -163,6 +158,9 @@ func (h *history) unfinished() string {
 		if lack := a.lacks(h.stock, runs); lack != "" {
 			return lack
 		}
+		if h.book.now() < lastRun(runs, a, restartCommand).ended+a.startsIn { // no probe follows the first files
+			return a.String() + " is still coming up"
+		}
 	}
 	if slices.ContainsFunc(runs, func(r appRun) bool { return h.book.now()-r.ended < 2*time.Second }) {
 		return "commands still run"
@@ -196,7 +194,6 @@ func (h *history) unfinished() string {
 
 // rewriteIfBlamed writes values again that an application has rolled back although they were good, because it recovered just then.
 // If it had failed with the old files too, the mirror would have to retry by itself.
-// If another mirror's restart for the same write fails the probe again, the hold is too short for both. Only a confirmation helps then.
 func (h *history) rewriteIfBlamed() {
 	change, runs := stock{}, h.book.since(max(h.opened, h.rewritten))
 	for _, a := range h.apps() {
@@ -213,15 +210,8 @@ func (h *history) rewriteIfBlamed() {
 			continue
 		}
 		written := those(slices.Concat(h.stock.paths(), h.atRest.paths()), func(p string) bool { return isNew(p) && path.Base(p) != leaseName })
-		rewriteIsNoCure := h.blamers[a] > h.opened || len(written) == 0 // nothing is written when a rollout goes back
-		if rewriteIsNoCure && h.isDisturbed(own[tried]) {
-			h.excuse(shortHold)
-			h.overruled = h.book.now()
-			h.confirm(a)
-			continue
-		}
 		for _, p := range written {
-			change[p], h.blamers[a] = h.newWord(p), h.book.now()
+			change[p] = h.newWord(p)
 		}
 	}
 	if len(change) > 0 {

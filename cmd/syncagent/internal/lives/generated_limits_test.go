@@ -52,8 +52,6 @@ var (
 		"If one of the three commands fails, the host *refuses* the change")
 	sharedRestart = stated("a restart for the same write or a repair failed the probe of another mirror",
 		"They share the lock only for parts of the same write, or while one of them fails")
-	shortHold = stated("a good change was confirmed, because each restart for it came after the first hold of another mirror's probe",
-		"After that, a single failure rolls the change back")
 	reloadWaitsForLock = stated("the reload after a rollout went back waited for the lock",
 		"Some files change without waiting: a rollout goes back")
 	secondRollout = stated("one of two rollouts was turned away",

@@ -144,13 +144,18 @@ func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
 			h.seen.add("no law applies", "the size of a wave after a host has been lost or has returned")
 		case t.began+jitter < opens:
 			h.breach("pace", "%s began at %v as host %d of the waves %s, before enough hosts had passed their hold", t.app, t.began, len(before)+1, t.waves)
-		case !calm || !h.hasWavesToItself(d, t.app) || t.began <= max(opens, before[0].began)+reaction+min(d.delay()/4, 5*time.Second):
+		case !calm || !h.hasWavesToItself(d, t.app) || t.began <= max(opens, before[0].began)+h.timeToNotice(d):
 		case slices.ContainsFunc(d.change.paths(), func(p string) bool { return t.follows(d.before, p) && !t.follows(d.after(), p) }):
 			h.excuse(noLongerRead)
 		default:
 			h.breach("pace", "the waves %s had room for %s at %v, but it began at %v", t.waves, t.app, opens, t.began)
 		}
 	}
+}
+
+// timeToNotice returns how long a host may take to notice its turn. It asks less often the longer it has waited.
+func (h *history) timeToNotice(d *deploy) time.Duration {
+	return reaction + min((d.delay()+h.slowStarts())/4, 5*time.Second)
 }
 
 // roomAt returns when waves of n hosts have room for a turn, given those before it.
@@ -325,7 +330,7 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 		})
 		allowed += time.Duration(1+len(idle)) * (d.hold + 2*time.Second)
 	}
-	allowed += reaction + min(d.delay()/4, 5*time.Second)
+	allowed += h.timeToNotice(d)
 	if slices.ContainsFunc(turns, func(t turn) bool { return h.failedWithoutChange(t, until) }) {
 		allowed += unclearFor
 	}

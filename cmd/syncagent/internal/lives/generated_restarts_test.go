@@ -5,8 +5,8 @@ import "slices"
 // The law of restarts: good changes restart an application a bounded number of times, and a file that a host has refused is never loaded
 // there again unasked. Unlike the law of pace, it also holds while deploys overlap and hosts have troubles.
 
-// restartsPerCause is the bound where commands fail: the change, the way back, and one more attempt. Otherwise the bound is one.
-const restartsPerCause = 3
+// restartsPerCause is the bound where commands fail: two attempts, each with its way back. Otherwise the bound is one.
+const restartsPerCause = 4
 
 // requireFewRestarts bounds the restarts of this chapter that have succeeded with files that do no harm.
 func (h *history) requireFewRestarts() {

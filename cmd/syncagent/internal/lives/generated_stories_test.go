@@ -2,7 +2,9 @@ package lives
 
 import (
 	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -377,5 +379,64 @@ func TestG17_FailingHolderGetsARolloutFirstAlsoDuringARetry(t *testing.T) {
 			h.breach("progress", "%s does not try %v again", holder, bad)
 		}
 		h.rollOut(defaults, "/cfg/templates/web", "1,all")
+	})
+}
+
+// The host outside the steps gets the stored rollout together with a later write of the same path, and so never loads it.
+func TestG13_RolloutNamesAHostThatGotALaterWriteInstead(t *testing.T) {
+	slow := programOf("mirror of all roles' files", "", "")
+	slow.restartTakes = 2 * time.Second
+	withStory(t, []role{
+		{name: "web", size: 1, reads: topPrefix, programs: []*program{programOf("mirror of the role's files", "", "")}},
+		{name: "db", size: 1, programs: []*program{slow}},
+	}, "", func(h *history) {
+		const conf = appsPrefix + "/web/conf"
+		h.rests = false
+		first := &deploy{change: h.changeOf(conf), way: "rollout", prefix: topPrefix, steps: "all", hold: 2 * time.Second, waits: true}
+		busy := h.changeOf("db/conf")
+		busy[appsPrefix+"/db/conf"].slows, busy[appsPrefix+"/db/conf"].delay = restartCommand, 10*time.Second
+		h.perform(&deploy{change: busy, way: "put"})
+		done := h.launch(h.t.Context(), h.driver, first, h.prepare(first))
+		h.await(hearing, func() string {
+			if h.driver.tree()[conf] != first.change[conf].value() {
+				return "the rollout has not ended its steps"
+			}
+			return ""
+		})
+		second := &deploy{change: h.changeOf(conf), way: "put", waits: true}
+		<-h.launch(h.t.Context(), h.driver, second, h.prepare(second))
+		<-done
+		h.requireFairness(first, second)
+	})
+}
+
+// The template lies outside the prefix of its service, which has not read it yet when the other mirror of the host is done.
+func TestG13_WaitCountsAServiceThatHasNotRenderedItsStoredTemplate(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("stored template with an override", "", ""),
+		programOf("stored template with an override", "", "service"),
+	}}}, "", func(h *history) {
+		h.befall(slowServices, "web2", 0, 20*time.Second)
+		h.befall(hostReboots, "web2", 0, 5*time.Second)
+		h.pass(2*time.Second, nil)
+		h.writeAndWait("/cfg/templates/web/defaults")
+	})
+}
+
+// A file is edited while its host waits for the lock. The rollout must not test its change with that edit, and end while it is undone.
+func TestG17_StepThatHasWaitedForTheLockSeesALocalEdit(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("mirror of the role's files", "", "check probe lock"),
+	}}}, "", func(h *history) {
+		d := &deploy{change: h.changeOf("web/conf"), way: "rollout", prefix: topPrefix, steps: "all", hold: 2 * time.Second, waits: true}
+		done := h.launch(h.t.Context(), h.driver, d, h.prepare(d))
+		waiter := h.peersOf(h.awaitRun(func(r appRun) bool { return r.command == restartCommand }))[0]
+		must(h.t, os.WriteFile(filepath.Join(waiter.dir, "old"), []byte("edited"), 0o644))
+		<-done
+		h.requireTruth(d)
+		h.stock = d.after()
+		for _, r := range those(d.runs, func(r appRun) bool { return slices.Contains(r.words, "edited") }) {
+			h.breach("pace", "%v has tested the rollout with the edit", r)
+		}
 	})
 }

@@ -118,11 +118,14 @@ func (h *history) requireFairness(first, second *deploy) {
 			hasLoaded := slices.ContainsFunc(d.runs, func(r appRun) bool { return r.app == a && r.command == restartCommand && r.passed() && r.has(w) })
 			return a.onChange && a.showsWord(d.after(), w) && !hasLoaded
 		})
+		isUnnamed := func(a *app) bool { return !strings.Contains(lastLine(d.result), a.node.name+" (a later write") }
 		switch {
 		case !d.stored && !replaced && (ok || !d.isRollout()):
 			h.breach("truth", "after exit code %d, the store lacks %v", d.result.code, w)
 		case d.stored && samePath && d == first && !second.isRollout():
 			h.breach("truth", "%v has replaced a later write", w)
+		case ok && len(lacking) > 0 && replaced && !slices.ContainsFunc(lacking, isUnnamed):
+			h.excuse(namedByRollout)
 		case ok && len(lacking) > 0 && (!replaced || d.isRollout() || strings.Contains(lastLine(d.result), "reloaded") && !strings.Contains(lastLine(d.result), "later")):
 			h.breach("truth", "exit code 0, but %s has never loaded %v: %s", lacking[0], w, lastLine(d.result))
 		case ok:
