@@ -26,8 +26,8 @@ type history struct {
 	opened time.Duration // when the chapter began
 	atRest stock         // the values at that time
 
-	rewritten time.Duration          // when values that were wrongly blamed were last written again
-	rests     bool                   // nothing has been deployed since the fleet came to rest
+	rewritten time.Duration // when values that were wrongly blamed were last written again
+	rests     bool          // nothing has been deployed since the fleet came to rest
 
 	lockJudged int // so many runs
 	paceJudged int // so many deploys
