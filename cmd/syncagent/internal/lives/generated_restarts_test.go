@@ -83,7 +83,8 @@ func (h *history) mayTryAgain(w *word, tried, back, again appRun) bool {
 	a := tried.app
 	between := those(h.book.since(tried.at), func(r appRun) bool { return r.at <= again.at })
 	isNews := func(d *deploy) bool {
-		began := d != w.deploy && d.began <= again.at && d.ended+reaction >= tried.at
+		wasUntried := d.ended+reaction >= tried.at || (d.began >= w.deploy.began && !slices.Equal(tried.words, again.words))
+		began := d != w.deploy && d.began <= again.at && wasUntried
 		ended := d.isRollout() && tried.at <= d.ended && d.ended <= again.at+reaction
 		expired := d.way == "put --ttl" && d.began >= h.opened
 		return d.concerns(a) && (began || ended || expired)

@@ -13,7 +13,7 @@ func (h *history) requireStepSizes(d *deploy, calm bool) {
 		return len(those(h.members(), func(n *node) bool { return n.mayRead(d.prefix) && slices.ContainsFunc(n.apps, is) }))
 	}
 	most := hostsWith(func(a *app) bool { return slices.ContainsFunc(d.change.paths(), a.uses) })
-	least := hostsWith(func(a *app) bool { return a.isChangedBy(d) })
+	least := hostsWith(func(a *app) bool { return a.isChangedBy(d) && a.node.joined < d.began })
 	h.requireAllSteps(d)
 	total := 0
 	for i, m := range d.moves {
