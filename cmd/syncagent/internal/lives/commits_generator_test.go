@@ -40,8 +40,8 @@ type team struct {
 	behind  []*commit // are older than one of those, and the fleet has been shown that
 }
 
-// drawRounds returns a history. It begins and ends with a harmless run.
-func drawRounds(seed uint64) []round {
+// newTeam returns a team that has deployed its first commit.
+func newTeam(seed uint64) *team {
 	t := &team{luck: newLuck(seed, 0)}
 	first := blueprint{release: "r0", timeout: 60, rollback: t.percent(50), narrow: t.percent(70)}
 	for i := range 3 * len(appDirs) {
@@ -50,7 +50,12 @@ func drawRounds(seed uint64) []round {
 	t.toTemplate(&first.files[len(appDirs)])
 	t.add(first, "start", 0)
 	t.deploy()
+	return t
+}
 
+// drawRounds returns a history. It begins and ends with a harmless run.
+func drawRounds(seed uint64) []round {
+	t := newTeam(seed)
 	deck := []func(){t.advance, t.advance, t.revert, t.squash, t.stale, t.stale, t.overlap, t.overlap, t.kill, t.kill}
 	t.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 	for _, chapter := range deck[:6] {

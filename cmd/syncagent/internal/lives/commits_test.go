@@ -37,26 +37,42 @@ func TestGeneratedCommits(t *testing.T) {
 	}
 	for seed := first; seed < first+*repositoryCount; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			today := time.Now()
-			synctest.Test(t, func(t *testing.T) {
-				time.Sleep(time.Until(today)) // virtual time begins in 2000, and the kernel would date all files far in its future
-				judgeRepository(t, seed, seen)
-			})
+			t.Logf("to repeat it: go test ./cmd/syncagent/internal/lives -run GeneratedCommits -commits=1 -seed=%d", seed)
+			fromToday(t, func(t *testing.T) { judgeRepository(t, drawRounds(seed), seen) })
 		})
 	}
 	t.Log(seen)
 }
 
-// judgeRepository lets the history of a seed happen to a fleet, and then applies its last commit to a fresh one.
-func judgeRepository(t *testing.T, seed uint64, seen tally) {
+func TestCommitMovesAPrefixAndMakesATemplate(t *testing.T) {
+	testkit.Slow(t)
+	users := newTeam(1)
+	b := users.tip().blueprint
+	b.release, b.files = users.name("r"), slices.Clone(b.files)
+	users.toTemplate(&b.files[len(appDirs)+1])
+	users.add(b, "move the prefix of web, and make a template of one of its files", 0)
+	users.deploy()
+	fromToday(t, func(t *testing.T) { judgeRepository(t, users.rounds, tally{}) })
+}
+
+// fromToday runs a test in virtual time. That begins in 2000, and the kernel would date all files far in its future.
+func fromToday(t *testing.T, test func(*testing.T)) {
+	today := time.Now()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(today))
+		test(t)
+	})
+}
+
+// judgeRepository lets a history happen to a fleet, and then applies its last commit to a fresh one.
+func judgeRepository(t *testing.T, rounds []round, seen tally) {
 	book := &logbook{began: time.Now()}
 	t.Cleanup(func() {
 		if t.Failed() || *commitsTrace {
-			t.Logf("to repeat it: go test ./cmd/syncagent/internal/lives -run GeneratedCommits -commits=1 -seed=%d\n%v", seed, book)
+			t.Log(book)
 		}
 	})
 	repo := newRepository(t, book)
-	rounds := drawRounds(seed)
 
 	old := newGitFleet(t, repo, book, seen)
 	for _, r := range rounds {
