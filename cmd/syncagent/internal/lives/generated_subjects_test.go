@@ -161,7 +161,11 @@ func shapeForStarts(l luck, r *role, _ int) {
 		r.programs[1].use(certsLayout)
 	}
 	waves, lock := oneOf(l, "", "1,all", "1,all", r.waves), r.size > 1 && l.percent(45)
-	r.follows = l.percent(60)
+	followShare := 60
+	if lock { // a follower that waits for a lock costs several times the CPU time of a whole seed
+		followShare = 12
+	}
+	r.follows = l.percent(followShare)
 	for _, p := range r.programs {
 		p.onChange, p.lock, p.check, p.sharesProcess = true, lock, l.percent(60), false
 		p.waves, p.shareOutput = waves, p.shareOutput && waves != ""
