@@ -1,10 +1,12 @@
 package registration
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -74,7 +76,7 @@ func defaultSource(own []netip.Prefix) (netip.Addr, error) {
 		if slices.ContainsFunc(own, func(subnet netip.Prefix) bool { return subnet.Contains(target) }) {
 			continue
 		}
-		source := sourceTowards(target)
+		source := sourceByDefaultRoute(target)
 		if source.IsGlobalUnicast() {
 			return source, nil
 		}
@@ -85,10 +87,51 @@ func defaultSource(own []netip.Prefix) (netip.Addr, error) {
 	return netip.Addr{}, errors.New("this host has no default route: set `network` in the entry")
 }
 
+// sourceByDefaultRoute is sourceTowards for the interfaces that have a default route. A VPN that takes all traffic overrides that route with
+// rules or with narrower routes, and a multipath route may choose another link each time. Neither must change the address.
+func sourceByDefaultRoute(target netip.Addr) netip.Addr {
+	chosen := sourceTowards(target, "")
+	if target.Is6() {
+		return chosen
+	}
+	var sources []netip.Addr
+	for _, device := range defaultDevices() {
+		if source := sourceTowards(target, device); source.IsGlobalUnicast() {
+			sources = append(sources, source)
+		}
+	}
+	if len(sources) == 0 || slices.Contains(sources, chosen) {
+		return chosen
+	}
+	return sources[0]
+}
+
+// defaultDevices returns the interfaces of the main table's IPv4 default routes, the best first. Of a multipath route it has the first one.
+func defaultDevices() (devices []string) {
+	table, err := os.Open("/proc/thread-self/net/route")
+	if err != nil {
+		return nil
+	}
+	defer table.Close() //nolint:errcheck // read only
+	const device, destination, mask, zero = 0, 1, 7, "00000000"
+	lines := bufio.NewScanner(table)
+	lines.Scan() // the head
+	for lines.Scan() {
+		route := strings.Fields(lines.Text())
+		if len(route) <= mask || route[destination] != zero { // the table is sorted by destination, and may be huge
+			break
+		}
+		if route[mask] == zero {
+			devices = append(devices, route[device])
+		}
+	}
+	return devices
+}
+
 // sourceIn returns the address from which the kernel sends towards a network. The route there may be missing or lead elsewhere, as for a
 // network that is wider than the host's subnet, or only one address. Then the subnets of the host in that network decide.
 func sourceIn(network netip.Prefix, own []netip.Prefix) (netip.Addr, error) {
-	if source := sourceTowards(neighbour(network, own)); network.Contains(source) {
+	if source := sourceTowards(neighbour(network, own), ""); network.Contains(source) {
 		return source, nil
 	}
 	var sources, others []netip.Addr
@@ -96,7 +139,7 @@ func sourceIn(network netip.Prefix, own []netip.Prefix) (netip.Addr, error) {
 		if !network.Contains(subnet.Addr()) {
 			continue
 		}
-		if source := sourceTowards(neighbour(subnet, own)); network.Contains(source) {
+		if source := sourceTowards(neighbour(subnet, own), ""); network.Contains(source) {
 			sources = append(sources, source)
 		} else if isUsable(subnet.Addr()) {
 			others = append(others, subnet.Addr())
@@ -136,19 +179,20 @@ func neighbour(network netip.Prefix, own []netip.Prefix) netip.Addr {
 const preferPublic = 2
 
 // sourceTowards returns the address from which the kernel would send to a target, or the zero value if it has no route. Connecting a UDP
-// socket sends no packet.
-func sourceTowards(target netip.Addr) netip.Addr {
+// socket sends no packet. Device is the interface to send by, or empty for any.
+func sourceTowards(target netip.Addr, device string) netip.Addr {
 	if !target.IsValid() {
 		return netip.Addr{}
 	}
-	var dialer net.Dialer
-	if target.Is6() {
-		dialer.Control = func(_, _ string, socket syscall.RawConn) error {
-			return socket.Control(func(fd uintptr) {
-				_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_ADDR_PREFERENCES, preferPublic) // sandboxes without it have no temporary addresses
-			})
+	prepare := func(fd uintptr) {
+		if target.Is6() {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_ADDR_PREFERENCES, preferPublic) // sandboxes without it have no temporary addresses
+		}
+		if device != "" {
+			_ = unix.BindToDevice(int(fd), device) // before Linux 5.7 it needs a privilege, and any interface has to do
 		}
 	}
+	dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) error { return socket.Control(prepare) }}
 	const discardPort = 9
 	conn, err := dialer.Dial("udp", netip.AddrPortFrom(target, discardPort).String())
 	if err != nil {

@@ -31,6 +31,10 @@ func TestKernelChoosesTheAddress(t *testing.T) {
 	const (
 		own       = "a 10.1.0.5/24 dev e0; "
 		routed    = own + "r default via 10.1.0.1; "
+		vpn       = routed + "a 10.8.0.2/24 dev e1; "
+		multipath = own + "a 10.2.0.5/24 dev e1; r default nexthop via 10.1.0.1 nexthop via 10.2.0.1 weight 250"
+		deadLink  = `echo 1 >/proc/sys/net/ipv4/conf/all/ignore_routes_with_linkdown; ip link add dead up type veth peer name down
+a 10.2.0.5/24 dev dead; r default via 10.2.0.1; ` + own + "r default via 10.1.0.1 metric 9"
 		own6      = "a fd00::5/64 dev e0 nodad; r default via fd00::1; "
 		temporary = `echo 0 >/proc/sys/net/ipv6/conf/e0/accept_dad; echo 2 >/proc/sys/net/ipv6/conf/e0/use_tempaddr
 a fd00::5/64 dev e0 nodad mngtmpaddr; r default via fd00::1
@@ -43,6 +47,10 @@ until ip address show dev e0 temporary -tentative | grep -q fd00; do sleep 0.01;
 		"a route without an address":      {"r default dev e0", "", "no address for its default route"},
 		"two equal routes":                {routed + "a 10.2.0.5/24 dev e1; ip route append default via 10.2.0.1", "", "10.1.0.5 <nil>"},
 		"a floating address beside a /32": {"a 10.1.0.5/32 dev e0; a 10.1.0.9/32 dev e0; r default dev e0", "", "10.1.0.5 <nil>"},
+		"a VPN with narrower routes":      {vpn + "r 0.0.0.0/1 dev e1; r 128.0.0.0/1 dev e1", "", "10.1.0.5 <nil>"},
+		"a VPN with a table of its own":   {vpn + "r default dev e1 table 9; ip rule add not fwmark 9 table 9", "", "10.1.0.5 <nil>"},
+		"a multipath route":               {multipath, "", "10.1.0.5 <nil>"},
+		"a first route without carrier":   {deadLink, "", "10.1.0.5 <nil>"},
 		"IPv4 first":                      {own6 + routed, "", "10.1.0.5 <nil>"},
 		"only IPv6":                       {own + own6, "", "fd00::5 <nil>"},
 		"a temporary address":             {temporary, "", "fd00::5 <nil>"},

@@ -50,7 +50,7 @@ func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool
 	}
 	v := r.settled[i]
 	before := r.beats[v.entry]
-	now := beat{at: time.Now(), last: before.last}
+	now := beat{at: time.Now(), due: before.due, last: before.last} // this probe may have begun before the next fell due
 	switch {
 	case v.withdrawn || v.err != nil:
 	case failure != "" && v.SelectsRole:
@@ -79,7 +79,7 @@ func (r *Registry) heartbeat(name string, ofGroups bool) int {
 }
 
 // follow returns the beat of a heartbeat after a look. If the host has a new name, the value moves at once, since the last probe still
-// holds. A new address has to pass the probe first.
+// holds. It keeps its expiry, so it need not wait for the services to follow the policy. A new address has to pass the probe first.
 func (r *Registry) follow(ctx context.Context, v value) beat {
 	b, known := r.beats[v.entry]
 	if !known || v.withdrawn {
@@ -90,7 +90,7 @@ func (r *Registry) follow(ctx context.Context, v value) beat {
 		return b
 	}
 	renamed := b.last.address == v.address && b.last.filled != v.filled && b.last.expires.After(r.o.Store.AgentTime())
-	if renamed && r.write(ctx, v, b.last.expires) == nil {
+	if renamed && r.put(ctx, v, b.last.expires) == nil {
 		b.last.filled = v.filled
 		return b
 	}

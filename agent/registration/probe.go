@@ -19,20 +19,24 @@ const (
 )
 
 // health weighs the results of a probe. Each failure takes one pass to outweigh it. So a single failure costs a host nothing, while the
-// retries of a probe that mostly fails do not keep it listed.
+// retries of a probe that mostly fails do not keep it listed. The failures before the first pass are those of an application that starts,
+// and count as one.
 type health struct {
+	passed  bool   // at least once
 	doubt   int    // failures that no pass has outweighed
 	failure string // the last one; empty if there is no doubt
 }
 
 func (h health) after(err error) health {
 	switch {
+	case err != nil && !h.passed:
+		return health{doubt: 1, failure: err.Error()}
 	case err != nil:
-		return health{min(h.doubt+1, maxDoubt), err.Error()}
+		return health{passed: true, doubt: min(h.doubt+1, maxDoubt), failure: err.Error()}
 	case h.doubt > 1:
-		return health{h.doubt - 1, h.failure}
+		return health{passed: true, doubt: h.doubt - 1, failure: h.failure}
 	}
-	return health{}
+	return health{passed: true}
 }
 
 // Probe runs the probe of an entry once. Without one it passes. The output may hold secrets, and the error does not.
@@ -106,6 +110,9 @@ func (p *Probers) run(ctx context.Context, e *spec.Registration) {
 		output, err := Probe(ctx, e)
 		if ctx.Err() != nil {
 			return
+		}
+		if e.ProbeSelectsRole {
+			h = health{} // each failure deletes the value, and a new primary must not wait
 		}
 		h = h.after(err)
 		if h.failure != "" && h.failure != logged {

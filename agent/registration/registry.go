@@ -234,8 +234,12 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 		if v.TTL > 0 && v.err == nil {
 			v.err = b.fault(v.TTL)
 		}
+		var late error // only an alarm: the host is in all lists
 		if v.TTL > 0 && v.err == nil && b.renewed {
-			v.err = skewFault(v.TTL, r.readers(v.path, peers()))
+			v.err, late = skewFaults(v.TTL, r.readers(v.path, peers()))
+		}
+		if late != nil {
+			faults[v.path] = "registration " + v.Name + ": " + late.Error()
 		}
 		if v.paused {
 			paused = append(paused, v.entry)
@@ -322,13 +326,18 @@ func (r *Registry) stored(path string) (own *crdtstore.Item, marked bool, err er
 	return snapshot.OwnValue(path)
 }
 
-// write stores a value. An expiry of zero means none.
+// write is put, unless the host may have lost the entry with a group.
 func (r *Registry) write(ctx context.Context, v value, expires time.Time) error {
 	if v.ofGroups && r.declared.LosesPlace(r.o.Self, r.o.Store.Policy()) { // the admin's command may just have deleted the value
 		if stored, _, _ := r.stored(v.path); stored == nil {
 			return errors.New("this host has left a group, and its services have not followed yet: see `systemctl status syncagent-services`")
 		}
 	}
+	return r.put(ctx, v, expires)
+}
+
+// put stores a value. An expiry of zero means none.
+func (r *Registry) put(ctx context.Context, v value, expires time.Time) error {
 	if err := r.state.note(v.path, v.Name); err != nil {
 		return err
 	}

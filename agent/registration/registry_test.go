@@ -95,6 +95,26 @@ func TestHeartbeatFollowsANewName(t *testing.T) {
 	h.want("/web/b", "b")
 }
 
+func TestHeartbeatOfAGroupFollowsANewNameBeforeTheServicesDo(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	_, err := h.Declare(t.Context(), Messages([]spec.Registration{{Name: "api", Path: "/api/{self}", Text: "up", TTL: spec.Duration(time.Minute)}}), false)
+	h.must(err)
+	h.Beat(t.Context(), "api", "", true)
+	h.rename("b")
+	h.want("/api/a", "")
+	h.want("/api/b", "up")
+}
+
+func TestResumeDuringAProbeMakesTheNextOneDue(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	h.must(h.Pause(t.Context(), nil))
+	h.must(h.Resume(t.Context(), nil))
+	h.probed("it began during the pause")
+	if !h.AwaitResume(t.Context(), "web", 0, false) {
+		t.Error("the probe is not due")
+	}
+}
+
 func TestHeartbeatKeepsItsPathUntilANewAddressPassesTheProbe(t *testing.T) {
 	isolate(t, "a 10.1.0.5/24 dev e0")
 	h := newTestHost(t, spec.Registration{Path: "/web/{address}", Text: "up", Network: "10.1.0.0/24"})
@@ -145,6 +165,9 @@ func TestSkewThatIsTooLargeForTheTTLRaisesAnAlarm(t *testing.T) {
 		h.look()
 		if got := h.alarms["/web/a"]; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s, %s: got the alarm %q, want %q", c.peer.Name, c.peer.Skew, got, c.want)
+		}
+		if failure := h.Status()[0].GetError(); (failure != "") != strings.Contains(c.want, "ahead") { // `resume` fails with it
+			t.Errorf("%s, %s: the status has the error %q", c.peer.Name, c.peer.Skew, failure)
 		}
 	}
 }

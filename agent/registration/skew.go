@@ -36,17 +36,17 @@ func (r *Registry) checkClock(ctx context.Context) {
 // leastSkew is more than a busy host gets wrong when it compares clocks.
 const leastSkew = 2 * time.Second
 
-// skewFault returns an error if the clock of a reader is too far off for a heartbeat. A renewal comes when two thirds of the TTL are left,
+// skewFaults returns errors if the clock of a reader is too far off for a heartbeat. A renewal comes when two thirds of the TTL are left,
 // less the time of the probe. A reader that is ahead loses the value in between, and one that is behind keeps a dead host.
-func skewFault(ttl time.Duration, readers []Peer) error {
+func skewFaults(ttl time.Duration, readers []Peer) (early, late error) {
 	const advice = "compare the clocks (date -u), and fix the time service where it is wrong"
 	for _, p := range readers {
 		switch {
 		case p.Skew > max(ttl/2, leastSkew):
-			return fmt.Errorf("the clock of %s is ahead of this host's by more than half of the ttl, so the value expires there too early: %s", p.Name, advice)
+			early = fmt.Errorf("the clock of %s is ahead of this host's by more than half of the ttl, so the value expires there too early: %s", p.Name, advice)
 		case -p.Skew > ttl:
-			return fmt.Errorf("the clock of %s is behind this host's by more than the ttl, so the value would expire there too late: %s", p.Name, advice)
+			late = fmt.Errorf("the clock of %s is behind this host's by more than the ttl, so the value would expire there too late: %s", p.Name, advice)
 		}
 	}
-	return nil
+	return early, late
 }
