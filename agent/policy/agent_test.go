@@ -49,6 +49,7 @@ type fakeAgent struct {
 	noDrafts bool     // it does not answer questions about a draft
 	ahead    []string // the members with writes that it lacks
 	client   *client.Client
+	written  []*apiv1.WrittenEntry // by any key
 
 	listFailure error // of each list of values, such as that of the services
 }
@@ -134,7 +135,7 @@ func (a *fakeAgent) Preview(_ context.Context, r *apiv1.PreviewRequest, each fun
 func (a *fakeAgent) Log(context.Context) ([]LoggedText, error) { return a.log, nil }
 
 func (a *fakeAgent) Written(context.Context, *apiv1.WrittenRequest) ([]*apiv1.WrittenEntry, error) {
-	return nil, nil
+	return a.written, nil
 }
 
 func (a *fakeAgent) Hosts(context.Context, *apiv1.HostsRequest) ([]*apiv1.Host, error) {

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"syncagent/acl"
 	apiv1 "syncagent/agent/api/v1"
@@ -12,6 +13,7 @@ import (
 type LoggedText struct {
 	*acl.Signed
 	InForce, Untrusted, Unmerged bool
+	Taken                        time.Time // by this agent; zero if it does not know
 }
 
 // ParseLog returns the texts of an answer to Log.
@@ -21,7 +23,11 @@ func ParseLog(r *apiv1.LogResponse) (log []LoggedText, err error) {
 		if err != nil {
 			return nil, err
 		}
-		log = append(log, LoggedText{signed, t.GetInForce(), t.GetUntrusted(), t.GetUnmerged()})
+		text := LoggedText{Signed: signed, InForce: t.GetInForce(), Untrusted: t.GetUntrusted(), Unmerged: t.GetUnmerged()}
+		if t.GetTaken() != nil {
+			text.Taken = t.GetTaken().AsTime()
+		}
+		log = append(log, text)
 	}
 	return log, nil
 }

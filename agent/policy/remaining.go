@@ -3,6 +3,7 @@ package policy
 import (
 	"context"
 	"slices"
+	"time"
 
 	"syncagent/acl"
 	"syncagent/agent/api"
@@ -33,15 +34,16 @@ func (p *change) noteRemaining(ctx context.Context) {
 		hosts, _ := p.revokedWith(ctx, p.alreadyOut) // removedLast warns of a log that cannot be read
 		named = append(hosts, p.alreadyOut)
 	}
+	last := p.removedLast(ctx)
 	for _, key := range named {
-		unseen, err := p.noteRemainingOf(ctx, key)
+		unseen, err := p.noteRemainingOf(ctx, key, last)
 		p.Unseen = p.Unseen || unseen || (err != nil && p.keepsValuesOf(key))
 	}
-	for _, key := range p.removedLast(ctx) {
+	for _, key := range last.keys {
 		if slices.Contains(named, key) {
 			continue
 		}
-		if _, err := p.noteRemainingOf(ctx, key); err != nil {
+		if _, err := p.noteRemainingOf(ctx, key, last); err != nil {
 			p.warnOfRemaining(err)
 			break
 		}
@@ -66,9 +68,9 @@ func (p *change) keepsValuesOf(key record.PublicKey) bool {
 	return !Revokes(p.now.All, key) || (len(file.Keeps) > 0 && !slices.Contains(p.distrusted, key)) || len(p.reviewed) > 0
 }
 
-// noteRemainingOf takes the registrations of a key at paths that it may not write. Unseen says that the agent may not read all of its
-// versions that count.
-func (p *change) noteRemainingOf(ctx context.Context, key record.PublicKey) (unseen bool, err error) {
+// noteRemainingOf takes the registrations of a key at paths that it may not write, and those that the last removal has ended. Unseen says
+// that the agent may not read all of its versions that count.
+func (p *change) noteRemainingOf(ctx context.Context, key record.PublicKey, last removal) (unseen bool, err error) {
 	written, err := p.agent.Written(ctx, &apiv1.WrittenRequest{Author: key.String()})
 	if err != nil {
 		return false, err
@@ -80,7 +82,7 @@ func (p *change) noteRemainingOf(ctx context.Context, key record.PublicKey) (uns
 		switch {
 		case e.GetPath() == "":
 			hidden = append(hidden, w)
-		case w.GetShown() && e.GetRegistration() && !rights.MayWritePath(key, e.GetPath()):
+		case w.GetShown() && e.GetRegistration() && (!rights.MayWritePath(key, e.GetPath()) || last.hasEnded(key, e)):
 			p.Leftovers.add(e.GetPath(), key.String())
 		}
 	}
@@ -95,34 +97,51 @@ func (p *change) noteRemainingOf(ctx context.Context, key record.PublicKey) (uns
 	return !rights.MayReadPath(self, "/"), err // a full reader lacks only the paths of void versions, and of the agents' own
 }
 
-// removedLast returns the keys that have lost their place by the last change of the policy. It also takes the values of the registrations
-// that they have lost with a group, since they may still have the right to write those.
-func (p *change) removedLast(ctx context.Context) []record.PublicKey {
+// removal is what a change of the policy has taken from hosts.
+type removal struct {
+	keys []record.PublicKey // that have lost their place
+	lost Leftovers          // the registrations that they have lost with a group, but may still have the right to write
+	at   time.Time          // zero: unknown
+}
+
+// hasEnded reports whether a key has lost a registration with a group. One that it has written since then comes from another entry, such as
+// one in its configuration, and every deploy would delete it again.
+func (r removal) hasEnded(key record.PublicKey, e *apiv1.Entry) bool {
+	written, err := record.ParseHLC(e.GetHlc())
+	isNewer := err == nil && !r.at.IsZero() && written.Time().After(r.at)
+	return !isNewer && slices.Contains(r.lost[e.GetPath()], key.String())
+}
+
+// removedLast returns the removal by the last change of the policy.
+func (p *change) removedLast(ctx context.Context) (r removal) {
 	log, err := p.agent.Log(ctx)
 	if err != nil {
 		p.warnOfRemaining(err)
-		return nil
+		return r
 	}
 	i := slices.IndexFunc(log, func(t LoggedText) bool { return !t.Untrusted && t.Serial < p.now.Serial && p.now.Descends(t.Signed) })
 	if i < 0 {
-		return nil
+		return r
 	}
-	removed := removedBy(p.network, log[i].File, p.now.File)
-	if !slices.ContainsFunc(removed, p.now.Live) {
-		return removed
+	r.keys = removedBy(p.network, log[i].File, p.now.File)
+	if !slices.ContainsFunc(r.keys, p.now.Live) {
+		return r
+	}
+	for _, t := range log {
+		if t.InForce {
+			r.at = t.Taken
+		}
 	}
 	before, err := p.askDraft(ctx, acl.SetHeader(log[i].Text, p.network, p.serial))
 	if err != nil {
 		p.warnOfRemaining(err)
-		return removed
+		return r
 	}
 	last := examine(p.agent, before)
 	last.text, last.next = p.unchanged().text, p.now.File
 	last.noteLostRegistrations(ctx, last.endedServices(ctx).lost)
-	for path, authors := range last.Leftovers {
-		p.Leftovers.add(path, authors...)
-	}
-	return removed
+	r.lost = last.Leftovers
+	return r
 }
 
 // removedBy returns the keys that a text puts out, renames, or takes out of a group, compared with the text before it.
