@@ -259,9 +259,14 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		faulty = out.Close()
 	}
 	if faulty == nil && written == 0 && out.file != nil && out.file.Erases() {
-		if left > 0 {
-			err = api.Errorf("partly", "left out %s, and nothing else is there, so %s stays as it is", api.Counted(left, "path"), dest)
-		} else if !rest.deletes && registered == 0 {
+		const nothingElse = "left out %s, and nothing else is there, so %s stays as it is"
+		switch {
+		case left > 0:
+			err = api.Errorf("partly", nothingElse, api.Counted(left, "path"), dest)
+		case registered > 0:
+			err = api.Errorf("partly", nothingElse, api.Counted(registered, "registration"), dest).
+				WithHint("`syncagent ls %s --values` lists registrations; for an empty export, remove %s first", shell.Quote(prefix), shell.Quote(dest))
+		case !rest.deletes:
 			err = checkEmptyExport(ctx, env, o, prefix, dest)
 		}
 		if err != nil {
