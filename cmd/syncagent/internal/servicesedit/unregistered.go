@@ -46,6 +46,17 @@ func (c *comparison) expectedRegistrations() registrations {
 	return all
 }
 
+// allRegistrations returns those of a published file.
+func allRegistrations(s *services.Signed, hosts []services.Host) registrations {
+	all, roles := registrations{}, signedRoles{}
+	for _, h := range hosts {
+		for _, r := range roles.of(s, h).registrations {
+			all[h.Key.String()] = append(all[h.Key.String()], r.Title())
+		}
+	}
+	return all
+}
+
 // await follows the wait for the file. It fails if no host has ever written one of the registrations.
 func (r registrations) await(ctx context.Context, env *cli.Env) error {
 	if len(r) == 0 {
