@@ -56,7 +56,7 @@ func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOption
 			return err
 		}
 	}
-	closed, err := signForSuccessor(ctx, env, admin, good, o.Loss)
+	report, err := signForSuccessor(ctx, env, admin, good, o.Loss)
 	if err != nil {
 		return err
 	}
@@ -69,11 +69,21 @@ func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOption
 	if len(published) > 0 {
 		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
 	}
-	reportClosed(env, closed, "a thief", "NEWKEY", false)
+	reportClosed(env, report.Closed, "a thief", "NEWKEY", false)
 	if removesKey {
 		warnOfOpenInvitations(ctx, env)
 	}
-	return thenAwaitFollowers(ctx, env, admin.Network, carryOrders(ctx, env, admin, args, o.From != ""))
+	err = thenAwaitFollowers(ctx, env, admin.Network, carryOrders(ctx, env, admin, args, o.From != ""))
+	if !report.Unseen {
+		return err
+	}
+	const cure = "to end them, run `" + repeatPolicy + "` on a host that may read everything" // a handover cannot be repeated
+	if err == nil {
+		return api.Errorf("partly", unseenMessage).WithHint(cure)
+	}
+	env.Warn(unseenMessage)
+	env.Hint(cure)
+	return err
 }
 
 // thenAwaitFollowers reports on the hosts even if an earlier step has failed. That step's error comes first: it says what to repeat.
@@ -135,14 +145,10 @@ func lastGoodPolicy(ctx context.Context, env *cli.Env, admin *signing.Admin, fro
 	return good, admin.CheckBase(good)
 }
 
-// signForSuccessor puts the policy in force that carries the handover, and returns the invitations that it retires.
-func signForSuccessor(ctx context.Context, env *cli.Env, admin *signing.Admin, good *acl.Signed, loss lossOptions) ([]acl.Invitation, error) {
+// signForSuccessor puts the policy in force that carries the handover.
+func signForSuccessor(ctx context.Context, env *cli.Env, admin *signing.Admin, good *acl.Signed, loss lossOptions) (policy.Report, error) {
 	r := run{consent: consent{yes: loss.yes}, confirms: true}
 	r.once = true // the admin has not seen a policy that came between, and it may be a thief's
 	out, err := r.applyAs(ctx, env, admin, policy.Handover{Good: good, OnLoss: loss.onLoss()})
-	if err == nil && out.Unseen { // the handover has to go on, and cannot be repeated
-		env.Warn("a removed host may still be in lists: some of its values cannot be read here, and may be registrations")
-		env.Hint("to end them, run `%s` on a host that may read everything", repeatPolicy)
-	}
-	return out.Closed, err
+	return out.Report, err
 }

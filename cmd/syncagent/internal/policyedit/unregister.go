@@ -30,14 +30,15 @@ func removeLeftovers(ctx context.Context, env *cli.Env, l policy.Leftovers) erro
 // repeatPolicy ends the registrations that the last change of the policy has left.
 const repeatPolicy = "syncagent acl show | syncagent acl apply -"
 
+const unseenMessage = "the policy is in force, but a removed host may still be in lists: some of its values cannot be read here, and may be registrations"
+
 // unseenError ends a command that has removed a host, and could not read all of its values.
 func unseenError(ctx context.Context, env *cli.Env) error {
 	where := "a host that may read everything"
 	if now, err := env.Policy(ctx, "/"); err == nil {
 		where = fullReader(now)
 	}
-	return api.Errorf("partly", "the policy is in force, but a removed host may still be in lists: some of its values cannot be read here, and may be registrations").
-		WithHint("to end them, repeat this command on %s\n`%s` there does the same", where, repeatPolicy)
+	return api.Errorf("partly", unseenMessage).WithHint("to end them, repeat this command on %s\n`%s` there does the same", where, repeatPolicy)
 }
 
 // EndRegistrations is the last step of a deploy, whose plan may be nil. If the policy was in force already, it deletes the registrations
