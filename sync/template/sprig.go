@@ -64,8 +64,10 @@ func (r *run) sprigs() template.FuncMap {
 		"untilStep": checked(functions["untilStep"], func(args []any) error { return countable(args...) }),
 		"seq": checked(functions["seq"], func(args []any) error {
 			switch p := args[0].([]int); len(p) { //nolint:forcetypeassert // it takes nothing else
-			case 1, 2:
-				return countable(p[0], p[len(p)-1], 1)
+			case 1:
+				return countable(1, p[0], 1)
+			case 2:
+				return countable(p[0], p[1], 1)
 			case 3:
 				return countable(p[0], p[2], p[1])
 			}

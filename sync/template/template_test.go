@@ -245,6 +245,7 @@ func TestG10_TemplatesEnd(t *testing.T) {
 		{"joined", `{{ sprig_join (key "big") (sprig_splitList "a" (key "small")) }}`, errLong.Error()},
 		{"numbers of sprig", `{{ sprig_until 9223372036854775807 }}`, errSteps.Error()},
 		{"numbers whose sum overflows", `{{ sprig_untilStep 0 9223372036854775807 4611686018427387904 }}`, errSteps.Error()},
+		{"a text of numbers from 1", `{{ sprig_seq 9007199254740993 }}`, errSteps.Error()},
 		{"a text of numbers", `{{ sprig_seq -9223372036854775808 3 9223372036854775807 }}`, errSteps.Error()},
 		{"each with each", `{{ sprig_uniq (sprig_splitList "a" (key "small")) }}`, "up to 10000 elements"},
 		{"a map that sprig puts into itself", `{{ $m := sprig_dict }}{{ $m = sprig_set $m "a" $m }}{{ toJSON $m }}`, errNested.Error()},
