@@ -101,6 +101,7 @@ func (ld *loader) runOwed(ctx context.Context) error {
 		ld.failure, ld.output = r.Err.Error(), r.Output
 		return ld.j.Tried(journal.Ran{Trigger: owedName, Seq: ld.j.Summary().Seq, Failed: owedFails(ld.failure)})
 	}
+	ld.commands.settings.owedRunPassed()
 	return ld.pay(journal.Record{})
 }
 

@@ -141,6 +141,20 @@ func TestNewCommandRunsOnceForTheFilesOfARollback(t *testing.T) {
 	})
 }
 
+// A service that was removed and comes back finds its file changed, and takes that for a local edit.
+func TestNewCommandRunsOnceForARevertedEdit(t *testing.T) {
+	withSlowApp(t, 0, func(t *testing.T, a *slowApp) {
+		a.stop()
+		a.write("a", "edited")
+		must(t, StateDir(a.state).Save(true))
+		a.boot()
+		a.after(2*time.Minute, "old")
+		if tried, err := StateDir(a.state).Trial(); err != nil || tried.Verdict.Result != progress.ResultPassed {
+			t.Errorf("%+v, %v", tried, err)
+		}
+	})
+}
+
 func TestApplicationThatOutlastsTheTimeoutGetsTwoTries(t *testing.T) {
 	withSlowApp(t, 45*time.Second, func(_ *testing.T, a *slowApp) {
 		a.src.write(put("/p/a", "new"))

@@ -199,9 +199,6 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 		return err
 	}
 	failure := rb.loader.lastFailure()
-	if len(rb.o.Trial) > 0 && len(rb.loader.owed()) == 0 {
-		rb.commands.settings.rolledBack()
-	}
 	refusal.Retry = rb.loader.staysDown() || rb.stepper.Incomplete()
 	if failure != "" {
 		refusal.Why += "; on the files before it, the command failed too: " + failure

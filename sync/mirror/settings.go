@@ -195,8 +195,8 @@ func (t *settingsTrial) checkPassed() {
 	}
 }
 
-// rolledBack notes that the command has succeeded with the files of a rollback, so it need not run for them again.
-func (t *settingsTrial) rolledBack() {
+// owedRunPassed notes that the command has succeeded after a rollback or a forced change, so it need not run for these files again.
+func (t *settingsTrial) owedRunPassed() {
 	if t != nil {
 		t.passed |= progress.TestCommand
 	}
