@@ -118,7 +118,16 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 		return err
 	}
 	printWrite(env, done, path+" written")
-	return w.Await(ctx)
+	if err := w.AwaitHosts(ctx); err != nil {
+		return err
+	}
+	if o.reload {
+		if err := w.CheckReloadV010(ctx); err != nil {
+			return err
+		}
+	}
+	w.NoteResult()
+	return nil
 }
 
 // checkNewPath refuses a path that looks like another one: a web page or chat left a space at its end, or something invisible.

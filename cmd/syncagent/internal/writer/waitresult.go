@@ -16,6 +16,7 @@ type result struct {
 	changed bool // the command has written something
 	// overwritten says that a host showed a later write at one of the paths. That satisfies a wait, so the host may never have had the change.
 	overwritten bool
+	mirroring   []string // the IDs of the hosts at which a mirror has reached the stage
 
 	// The paths from whose stored modes a file_mode takes read access, and the names of the hosts where it does.
 	limited, limitedOn []string
@@ -45,6 +46,9 @@ func (res *result) add(r *apiv1.WaitResponse, named []string, written bool) {
 			its.behind = true
 		}
 		res.hosts[h.GetPeerId()] = its
+		if its.reached && !h.GetUnmirrored() {
+			res.mirroring = withName(res.mirroring, h.GetPeerId())
+		}
 		for _, path := range h.GetActivity().GetLimited() {
 			res.limited, res.limitedOn = withName(res.limited, path), withName(res.limitedOn, h.GetName())
 		}

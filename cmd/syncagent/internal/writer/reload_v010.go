@@ -1,0 +1,36 @@
+package writer
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+)
+
+// CheckReloadV010 follows AwaitHosts for a write that forces a reload. It fails if the wait has counted on a mirror of 0.10.0, which
+// confirms the write without a command if its file stays the same.
+func (w *Writer) CheckReloadV010(ctx context.Context) error {
+	mirroring := w.result.mirroring
+	if w.wait.GetStage() != apiv1.Stage_STAGE_TRIGGERED || len(mirroring) == 0 {
+		return nil
+	}
+	// Without an answer, no host is known to be old.
+	fleet, _ := cli.Ask(ctx, w.env, w.agent.Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(lookTime)})
+	var old []string
+	for _, h := range fleet.GetHosts() {
+		if slices.Contains(mirroring, h.GetPeerId()) && h.GetReport().GetRevision() == 1 {
+			old = append(old, h.GetName())
+		}
+	}
+	needed := int(w.wait.GetAgents())
+	enoughOthers := needed > 0 && len(mirroring)-len(old) >= needed
+	if len(old) == 0 || enoughOthers {
+		return nil
+	}
+	return api.Errorf(api.CodeReplicas, "stored, but hosts of 0.10.0 ignore --reload, so these may not have reloaded: %s", cli.Some(old)).
+		WithHint("reload the application there by hand, or upgrade them")
+}
