@@ -256,9 +256,14 @@ func (d *Steps) waitReady(ctx context.Context, s *Status) ([]Host, error) {
 	}
 }
 
+// timeToComeUp returns how long a failing probe cannot fail a step. By default it is what mirrors give an application. A short hold says
+// that the application is quick.
+func timeToComeUp(hold time.Duration) time.Duration { return 3 * min(hold, DefaultHold) }
+
 // waitHealthy waits until all hosts that were reached have been well for as long as the plan says.
 func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 	var healthySince, failingSince time.Time // of the hosts, and of the probe; zero: not now
+	var probedFirst time.Time
 	reported, reportedAt := "", time.Now()
 	for began := time.Now(); ; {
 		names, waits, err := d.poll(ctx, s, time.Since(began) < readyWait)
@@ -270,6 +275,7 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 		}
 		now := time.Now()
 		if waits == "" && d.Probe != nil {
+			probedFirst = cmp.Or(probedFirst, now)
 			err := d.Probe(ctx, names)
 			if err != nil {
 				waits = "the probe failed: " + err.Error()
@@ -279,7 +285,7 @@ func (d *Steps) waitHealthy(ctx context.Context, s *Status) error {
 				failingSince = time.Time{}
 			case failingSince.IsZero():
 				failingSince = now
-			case now.Sub(failingSince) >= s.Hold:
+			case now.Sub(failingSince) >= s.Hold && now.Sub(probedFirst) >= timeToComeUp(s.Hold):
 				return failure("%s", waits)
 			}
 		}
