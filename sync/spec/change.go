@@ -30,8 +30,8 @@ type ChangeConfig struct {
 	Rollback bool `yaml:"rollback" needs:"on_change probe" why:"whose failure could be seen" example:"true" group:"commands" quiet:"true" flag:"restore the old files if --on-change fails"`
 	// health check, run every second after on_change; it must keep passing for hold, or the change is rolled back
 	Probe []string `yaml:"probe" is:"command" modes:"pull both" example:"[curl, -fsS, 'http://localhost/']" group:"commands" quiet:"true" flag:"health check: a shell <COMMAND> that must keep passing for --hold, or the change is rolled back"`
-	// time limit for check, on_change and each run of probe
-	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" group:"commands" quiet:"true" flag:"time limit <D> for --check, --on-change and each run of --probe"`
+	// time limit for check, on_change and each run of probe, and for the application to come up
+	Timeout Duration `yaml:"timeout" is:"timeout" example:"30s" group:"commands" quiet:"true" flag:"time limit <D> for --check, --on-change and each run of --probe, and for the application to come up"`
 	// delay commands until the changes pause (not with rollback); files are not delayed
 	Debounce Debounce `yaml:"debounce" conflicts:"rollback" why:"which runs on_change at once; only triggers wait" tolerated:"true" example:"{min: 100ms, max: 2s}" group:"commands" quiet:"true" flag:"run commands when nothing changed for <MIN[:MAX]>, at the latest MAX after a change (default 100ms:2s)"`
 	// maximum random delay (jitter) of commands, so that hosts do not all restart an application together
