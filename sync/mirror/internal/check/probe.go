@@ -28,6 +28,8 @@ const (
 	// patience is how long a later change waits for a probe once the service has come up. It is above DefaultHold, so only a long hold
 	// is cut short. While the probe fails, only a change that may be the repair ends it.
 	patience = 15 * time.Second
+	// maxPatience is how long a later change waits for any probe, so that a long timeout does not keep an expired secret on the disk.
+	maxPatience = time.Minute
 )
 
 // ErrOvertaken ends a probe without a verdict, because a later change waits: it may be a repair, an expiry or a revocation.
@@ -106,7 +108,8 @@ func (p *Probe) run(ctx context.Context, d time.Duration) (_ trigger.Result, goo
 			return r, true
 		}
 		waits, mayRepair := p.Overtaken()
-		if (r.Err != nil && mayRepair) || (waits && time.Since(downAt) >= patience) {
+		outOfPatience := time.Since(downAt) >= patience || time.Since(began) >= maxPatience
+		if (r.Err != nil && mayRepair) || (waits && outOfPatience) {
 			return trigger.Result{Exit: -1, Err: ErrOvertaken}, !goodSince.IsZero()
 		}
 		if !pause.For(ctx, between) {

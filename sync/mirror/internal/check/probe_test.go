@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"testing"
@@ -15,7 +16,7 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 	always := func(int) bool { return true }
 	for _, c := range []struct {
 		name            string
-		hold            int // all times in seconds
+		hold, timeout   int // all times in seconds; the default timeout is 30
 		answers         func(at int) bool
 		loads, overtake int  // 0: at once, and never
 		backend         bool // a change waits that is no repair
@@ -29,6 +30,7 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 		{name: "one failure after the timeout", hold: 10, answers: func(at int) bool { return at >= 25 && at != 31 }, want: errRun, took: 31},
 		{name: "a backend waits for a slow start", hold: 10, backend: true, answers: func(at int) bool { return at >= 25 }, took: 35},
 		{name: "and for a refusal", hold: 10, backend: true, answers: func(int) bool { return false }, want: errRun, took: 30},
+		{name: "but not for a long timeout", hold: 10, timeout: 600, backend: true, answers: func(int) bool { return false }, want: ErrOvertaken, took: 60},
 		{name: "a repair: old workers fail at first", hold: 10, answers: func(at int) bool { return at >= 3 }, took: 13},
 		{name: "every fifth run fails", hold: 10, answers: func(at int) bool { return at%5 != 4 }, want: errRun, took: 34},
 		{name: "a long hold does not keep a bad change", hold: 600, answers: func(int) bool { return false }, want: errRun, took: 30},
@@ -50,7 +52,7 @@ func TestProbeJudgesByTheWholeHold(t *testing.T) {
 					return waits || c.backend, waits
 				},
 			}
-			p.Command.Timeout = 30 * time.Second
+			p.Command.Timeout = time.Duration(cmp.Or(c.timeout, 30)) * time.Second
 			p.Runner = func(context.Context, trigger.Command, []byte, []string) trigger.Result {
 				if c.answers(now()) {
 					return trigger.Result{}
