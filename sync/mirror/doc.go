@@ -124,7 +124,7 @@
 //	lastFiles    makes the hold of the last files a lasting one          remove_last.go
 //	generations  swaps directories                                       swap*.go
 //	prober       runs the probe                                          probe.go
-//	lookout      probes after forced steps; it outlasts the session      probe_forced.go
+//	lookout      probes after forced steps; it outlasts the session      probe_forced.go, probe_retry.go
 //	restorer     saves the files before a trial, and puts them back      restore.go
 //	rollback     decides whether a change on trial stays                 rollback.go
 //	applier      carries out the plan of a step                          apply.go

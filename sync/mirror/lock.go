@@ -153,7 +153,7 @@ func (l *locker) commandUse(triggers *trigger.Runner, j *journal.Journal) (use r
 		use.Works = use.Works || v.Result == progress.ResultOpen
 		use.Fails = use.Fails || v.Result == progress.ResultRefused
 	}
-	use.Probes = l.lookout.Load().isDue()
+	use.Probes = l.lookout.Load().IsDue()
 	return use
 }
 

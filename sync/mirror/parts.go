@@ -101,7 +101,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 
 	// The stepper calls the applier, whose parts ask it about the step that is under way.
 	target := &directory{fetcher: s.fetcher, beforeRetry: s.loader.beforeRetry}
-	s.stepper = newStepper(at, m.gate, target, s.lookout.isDue)
+	s.stepper = newStepper(at, m.gate, target, s.lookout)
 	s.delayer = &delayer{site: at, stepper: s.stepper, arrivals: s.arrivals, releases: &m.releases, wait: &m.fetches, mustAsk: true}
 	if use == forRun && o.Mode != ModePush {
 		s.delayer.source, _ = m.src.(Receiver)

@@ -149,7 +149,7 @@ func TestCheckerRefusesOrPasses(t *testing.T) {
 		b := newPartBench(t, Options{Check: []string{"check"}, CheckInPlace: true})
 		c := &checker{
 			site: b.at, ledger: b.ledger, commands: b.commands(func() bool { return passes }),
-			stepper: step.New(step.Options{Journal: b.at.j}), board: b.board, lockCheck: &lockCheck{},
+			stepper: step.New(step.Options{Journal: b.at.j, Lookout: (*lookout)(nil)}), board: b.board, lockCheck: &lockCheck{},
 		}
 		_, err := c.checkPlaced(t.Context(), plan.Plan{Write: []plan.Item{{Path: "a"}}})
 		must(t, err)
@@ -168,7 +168,7 @@ func TestRollbackRestoresAndLoadsTheOldFiles(t *testing.T) {
 		loaded = append(loaded, b.read("a"))
 		return b.read("a") == "good"
 	})
-	stepper := step.New(step.Options{Journal: b.at.j, Gate: step.NewGate(nil)})
+	stepper := step.New(step.Options{Journal: b.at.j, Gate: step.NewGate(nil), Lookout: (*lookout)(nil)})
 	rb := &rollback{
 		pruner: &pruner{placer: &placer{}},
 		site:   b.at, ledger: b.ledger, commands: run, stepper: stepper,

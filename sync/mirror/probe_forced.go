@@ -10,12 +10,13 @@ import (
 	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/statedir"
+	"syncagent/sync/mirror/internal/step"
 	"syncagent/sync/trigger"
 )
 
 // Nothing can refuse a forced step, but it can break the application. So the probe runs afterwards, only to report: in a goroutine of
 // its own, for which no pass waits, and without a verdict. For its use with a restart lock, see lock.go. It also
-// watches an application that a rollback has not brought back, since the retry of the change waits for that; see rollback.go.
+// watches an application that a rollback has not brought back, since the retry of the change waits for that; see probe_retry.go.
 
 const (
 	// unprobedFile exists while that probe has yet to succeed, so that a restart hides no failure.
@@ -41,6 +42,8 @@ type lookout struct {
 	down    bool // with due: the files of a rollback have failed the probe, so it has to succeed for all of the hold
 	revived bool // it has done that since the last call of takeRevival
 
+	oldFiles map[string]step.OldFiles // as in oldFilesFile
+
 	failsSince time.Time // the first of the failed runs in a row; zero: the last run has succeeded
 	failedLast time.Time // the last of them; the time of a pause after it says nothing about the application
 }
@@ -51,12 +54,16 @@ func (m *Mirror) newLookout() *lookout {
 		return nil
 	}
 	_, err := m.state().ReadFile(unprobedFile)
-	down := err == nil && m.opened().Summary().Refused.AwaitsProbe()
-	return &lookout{
+	l := &lookout{
 		o: &m.o, state: m.state(), board: m.board, wake: make(chan struct{}, 1), due: err == nil, paused: true, cancel: func() {},
-		retry: m.RetryNow, down: down,
+		retry: m.RetryNow, oldFiles: recall[step.OldFiles](m.state(), oldFilesFile),
 		job: check.Job{Command: trigger.Command{Args: m.o.Probe, Timeout: m.o.Timeout}, Prefix: m.o.Prefix, Dir: m.o.Dir, Runner: m.run},
 	}
+	if l.hasOldFiles(step.OldFilesUnknown) {
+		l.setDue(true)
+	}
+	l.down = l.due && l.hasOldFiles(step.OldFilesUnknown, step.OldFilesFailed)
+	return l
 }
 
 // change calls fn with the lock.
@@ -123,8 +130,8 @@ func (l *lookout) passed() {
 	})
 }
 
-// isDue reports whether the probe has yet to pass.
-func (l *lookout) isDue() (due bool) {
+// IsDue reports whether the probe has yet to pass.
+func (l *lookout) IsDue() (due bool) {
 	l.change(func() { due = l.due })
 	return due
 }
@@ -132,8 +139,13 @@ func (l *lookout) isDue() (due bool) {
 // keepsFailing reports whether the probe has failed for longer than a trial gives the application to come up. Until then a restart lock
 // must not take the next change of the host for a repair.
 func (l *lookout) keepsFailing() (fails bool) {
-	l.change(func() { fails = !l.failsSince.IsZero() && l.failedLast.Sub(l.failsSince) >= l.o.Timeout })
+	l.change(func() { fails = l.isPastTimeout() })
 	return fails
+}
+
+// isPastTimeout is keepsFailing, and needs the lock.
+func (l *lookout) isPastTimeout() bool {
+	return !l.failsSince.IsZero() && l.failedLast.Sub(l.failsSince) >= l.o.Timeout
 }
 
 // setDue needs the lock.
@@ -149,6 +161,7 @@ func (l *lookout) setDue(due bool) {
 	l.due = due
 	if l.down && !due {
 		l.down, l.revived = false, true
+		l.judgeOldFiles(step.OldFilesPassed)
 		l.retry()
 	}
 	if err != nil {
@@ -229,6 +242,9 @@ func (l *lookout) probe(ctx context.Context) {
 				return
 			}
 			l.report(r.Err)
+			if l.isPastTimeout() {
+				l.judgeOldFiles(step.OldFilesFailed)
+			}
 			if held && r.Err == nil {
 				l.setDue(false)
 				cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -189,6 +190,60 @@ func TestRetryWaitsUntilTheOldFilesPassTheProbe(t *testing.T) {
 		a.after(35*time.Second, "new", "old", "new")
 		a.says(string(StateOK))
 	})
+}
+
+// kill stops the mirror, and leaves its state as it was before the stop.
+func (a *slowApp) kill() {
+	before := map[string][]byte{}
+	names, _ := filepath.Glob(filepath.Join(a.state, "*"))
+	for _, name := range names {
+		if text, err := os.ReadFile(name); err == nil {
+			before[name] = text
+		}
+	}
+	a.stop()
+	names, _ = filepath.Glob(filepath.Join(a.state, "*"))
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil && !info.IsDir() && before[name] == nil {
+			must(a.t, os.Remove(name))
+		}
+	}
+	for name, text := range before {
+		must(a.t, os.WriteFile(name, text, 0o600))
+	}
+}
+
+func TestProbeOfTheOldFilesOutlastsTheMirror(t *testing.T) {
+	for name, end := range map[string]func(*slowApp){"killed": (*slowApp).kill, "stopped": func(a *slowApp) { a.stop() }} {
+		t.Run(name+" after a bad change", func(t *testing.T) {
+			withSlowApp(t, 20*time.Second, func(_ *testing.T, a *slowApp) {
+				a.src.write(put("/p/a", "bad"))
+				a.after(35*time.Second, "bad", "old")
+				end(a)
+				a.boot()
+				a.after(5*time.Minute, "bad", "old")
+				a.set(func() { a.outage = true }) // a later outage does not excuse it
+				a.stop()
+				a.boot()
+				a.after(5*time.Minute, "bad", "old")
+				a.set(func() { a.outage = false })
+				a.after(5*time.Minute, "bad", "old")
+			})
+		})
+		t.Run(name+" in an outage", func(t *testing.T) {
+			withSlowApp(t, 0, func(_ *testing.T, a *slowApp) {
+				a.set(func() { a.outage = true })
+				a.src.write(put("/p/a", "new"))
+				a.after(35*time.Second, "new", "old")
+				end(a)
+				a.boot()
+				a.after(5*time.Minute, "new", "old")
+				a.set(func() { a.outage = false })
+				a.after(time.Minute, "new", "old", "new")
+				a.says(string(StateOK))
+			})
+		})
+	}
 }
 
 func TestNewValueRevivesAnApplication(t *testing.T) {

@@ -195,7 +195,13 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 		return rb.stepper.Refuse(refusal, journal.Record{})
 	}
 	rb.o.Log.Error("a change was rolled back", "dir", rb.o.Dir, "paths", len(trial))
+	if byProbe && !rb.stepper.MayRevive() && !rb.stepper.Incomplete() { // a crash from here on must not have the change loaded again
+		rb.stepper.SetOldFiles(refusal, step.OldFilesUnknown)
+	}
 	if err := rb.loader.runOwed(ctx); err != nil {
+		if byProbe {
+			rb.lookout.stayedDown(paths, nil)
+		}
 		return err
 	}
 	failure := rb.loader.lastFailure()
@@ -206,8 +212,9 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 			refusal.Why += "; it is tried again"
 		}
 	}
+	old := step.OldFilesIgnored
 	if byProbe && failure == "" {
-		refusal = rb.probeOldFiles(ctx, paths, refusal, isLastTry)
+		refusal, old = rb.probeOldFiles(ctx, paths, refusal, isLastTry)
 	}
 	switch {
 	case !refusal.Retry:
@@ -216,39 +223,7 @@ func (rb *rollback) reject(ctx context.Context, trial []journal.Undo, r trigger.
 		refusal.Kind = progress.FailureUnclear
 	}
 	rb.commands.refused(refusal.Why, r.Output)
-	return rb.stepper.Refuse(refusal, journal.Record{})
-}
-
-// probeOldFiles runs the probe on the files of a rollback, and returns the refusal with what follows from that.
-//
-// If they fail too, the application is down for another reason, or needs longer than the timeout to come up. A restart helps in neither
-// case, so the retry waits until the probe passes. If that retry ends in the same way, the application is too slow, and there is no other.
-func (rb *rollback) probeOldFiles(ctx context.Context, paths []string, refusal journal.Refusal, isLastTry bool) journal.Refusal {
-	failure := rb.prober.probe(ctx, paths, (*check.Probe).HoldsAgain).Err
-	if failure == nil {
-		return refusal
-	}
-	refusal.Why += "; it did not succeed with the files before it either"
-	if errors.Is(failure, check.ErrNotLoaded) { // as when Options.Trial fails with them
-		refusal.Why += "; it is tried again"
-		return refusal.Retried()
-	}
-	cutShort := ctx.Err() != nil || errors.Is(failure, check.ErrOvertaken)
-	if cutShort {
-		failure = nil
-	} else {
-		refusal.Why += fmt.Sprintf("; if the application needs more than %s to come up, raise `timeout`", rb.o.Timeout)
-	}
-	rb.lookout.stayedDown(paths, failure)
-	switch {
-	case refusal.Retry, rb.stepper.MayRevive():
-		refusal.Why += "; it is tried again"
-		return refusal.Retried()
-	case isLastTry:
-		refusal.Why += whyNoRetry
-		return refusal
-	}
-	return refusal.RetriedAfterProbe()
+	return rb.stepper.RefuseWith(refusal, old, journal.Record{})
 }
 
 // probes reports whether the probe judges a change. A mirror that fills an empty directory has nothing to go back to, and its service

@@ -13,14 +13,13 @@ import (
 )
 
 // newStepper returns the Stepper of a session.
-func newStepper(at site, gate *step.Gate, dir step.Directory, probeIsDue func() bool) *step.Stepper {
+func newStepper(at site, gate *step.Gate, dir step.Directory, lookout step.Lookout) *step.Stepper {
 	o := at.o
 	stepping := step.Options{
-		Dir: dir, Journal: at.j, Gate: gate,
+		Dir: dir, Journal: at.j, Gate: gate, Lookout: lookout,
 		Prefix: o.Prefix, File: o.File, Direction: o.Mode.direction(), RestoreDrift: o.Drift == DriftRestore,
 		Waves: at.waves(), Probes: len(o.Probe) > 0, Guarded: at.guarded, Once: at.once, Running: o.Running, Work: at.work,
-		ProbeIsDue: probeIsDue,
-		Commands:   fmt.Sprintf("%s %q %q", o.digestCheck(), o.Trial, o.Probe),
+		Commands: fmt.Sprintf("%s %q %q", o.digestCheck(), o.Trial, o.Probe),
 		Takes: func(path string) bool { // other hosts name these paths
 			return layout.CheckName(path) == "" && at.filter.Takes(path) && !record.Reserved(o.absolute(path))
 		},

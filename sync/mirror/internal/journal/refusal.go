@@ -1,10 +1,6 @@
 package journal
 
-import (
-	"strings"
-
-	"syncagent/internal/progress"
-)
+import "syncagent/internal/progress"
 
 // A change that is not in place has no files that could carry its verdict. So the journal keeps one verdict on the last such change, and
 // the states that the mirror must not load again. All of that ends when the directory reaches the state of the source.
@@ -21,26 +17,6 @@ type Refusal struct {
 	MadeOf   string `json:"made_of,omitempty"` // of the values in the text of a template
 
 	Kind progress.FailureKind `json:"grounds,omitempty"`
-}
-
-// untilProbePasses ends Refusal.Why if the retry waits for the probe. It is part of the format: earlier releases refuse a journal with
-// an unknown field, and the fact must move with the refusal.
-const untilProbePasses = "; it is tried again when the probe passes with the files before it"
-
-// AwaitsProbe reports whether the retry waits until the probe has passed with the files in place.
-func (r Refusal) AwaitsProbe() bool { return strings.HasSuffix(r.Why, untilProbePasses) }
-
-// RetriedAfterProbe returns the refusal with a retry that waits for the probe.
-func (r Refusal) RetriedAfterProbe() Refusal {
-	r = r.Retried()
-	r.Why += untilProbePasses
-	return r
-}
-
-// Retried returns the refusal with a retry that waits for nothing.
-func (r Refusal) Retried() Refusal {
-	r.Why, r.Retry = strings.TrimSuffix(r.Why, untilProbePasses), true
-	return r
 }
 
 // Verdict returns the verdict on the change that led to the state.

@@ -13,8 +13,10 @@
 //	NAME.truncated           files that only the watch has seen open
 //	NAME.writers             replaced files that a program still has open
 //	NAME.unprobed            the probe has yet to succeed after a forced step
+//	NAME.old-files           how the old files have done after the probe has refused a change
 //	NAME.cleared             the grant of the restart lock under which the check has passed
 //	NAME.refused             the change that the check has refused in place, if it may get another try
+//	NAME.no-repairs          refused changes that do not repair live files which fail the check
 //	NAME.journal.staged*     what a check needs, if /dev/shm cannot have it
 //	NAME.released            the large values that the mirror does not wait for
 //	NAME.replaced-TIME       files of others that one pass replaced; they are kept for a month

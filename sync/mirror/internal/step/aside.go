@@ -114,9 +114,10 @@ func (s *Stepper) blameWithout(stop journal.Stop, stopped, backends []difference
 	for _, d := range backends {
 		stop.Values[d.Path] = journal.StoppedValue{Suspect: true, Apart: guessed}
 	}
-	refusal := s.o.Journal.Summary().Refused
+	before := s.o.Journal.Summary().Refused
+	refusal := before
 	refusal.Change = s.digestChange(stopped)
-	return s.o.Journal.Refuse(refusal, journal.Record{Stop: &stop})
+	return s.moveRefusal(before, refusal, journal.Record{Stop: &stop})
 }
 
 // writeOf returns the differences that came with one write with a path; all if the path is not among them.
@@ -407,7 +408,7 @@ func (s *Stepper) advanceAside(ctx context.Context, p plan.Plan, all parts, duti
 	if err != nil || !ok {
 		return false, err
 	}
-	st.revived = retry && s.o.Journal.Stop().Values[values[0].Path].Refusal.AwaitsProbe()
+	st.revived = retry && s.oldFiles(s.o.Journal.Stop().Values[values[0].Path].Refusal) == OldFilesFailed
 	if _, refused := s.recordedRefusal(st); retry || !refused { // else a crash came before stopAlone
 		if err := s.applyPart(ctx, p, st); err != nil || s.refusal == "" {
 			s.group = len(all.aside)

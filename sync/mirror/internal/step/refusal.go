@@ -70,9 +70,10 @@ func (s *Stepper) digestCommands() string { return digestText(s.o.Commands) }
 // Otherwise each backend that comes or goes would have the service load the refused files again.
 func (s *Stepper) keepRefusal(all parts, whole step) error {
 	before := s.o.Journal.Summary().Refused
-	r := before
+	r, origin := before, before
 	if all.inherited.Why != "" {
-		r, r.Change = all.inherited, whole.change
+		r, origin = all.inherited, all.inherited
+		r.Change = whole.change
 	}
 	if r.Change == "" || whole.change == "" {
 		return nil
@@ -83,8 +84,9 @@ func (s *Stepper) keepRefusal(all parts, whole step) error {
 	}
 	sameChange := r.Change == whole.change && r.Commands == s.digestCommands() && !all.moves
 	edited := s.o.Composer != nil && r.MadeOf == madeOf // the same values give another text
-	next := before
+	from, next := before, before
 	if r.State == state || sameChange && !edited {
+		from = origin
 		next, s.refusedNow[state] = r, s.refusedNow[r.State]
 		next.State, next.Change, next.Commands, next.MadeOf = state, whole.change, s.digestCommands(), madeOf
 	}
@@ -94,7 +96,7 @@ func (s *Stepper) keepRefusal(all parts, whole step) error {
 	if next == before {
 		return nil
 	}
-	return s.o.Journal.Refuse(next, journal.Record{})
+	return s.moveRefusal(from, next, journal.Record{})
 }
 
 // recordedRefusal returns the refusal of the state that a step leads to; false if there is none.
@@ -117,21 +119,6 @@ func (s *Stepper) Repeats() bool {
 	return refused || s.step.aside
 }
 
-// mayRetry reports whether a retry may take a refused step. Each one restarts an application that may only be slow to come up.
-func (s *Stepper) mayRetry(r journal.Refusal) bool {
-	return r.Retry && (!r.AwaitsProbe() || !s.o.ProbeIsDue())
-}
-
-// FollowsRevival reports whether the step that is under way is a retry that has waited for the probe to pass with the files before it.
-func (s *Stepper) FollowsRevival() bool {
-	r, refused := s.recordedRefusal(s.step)
-	return !s.o.Once && (s.step.revived || (refused && r.AwaitsProbe()))
-}
-
-// MayRevive reports whether the step that is under way only has values with a TTL, for a service that was down before it. The files
-// before it may never pass the probe again, as with a list whose backends have all gone.
-func (s *Stepper) MayRevive() bool { return s.step.revives }
-
 // refusalOf returns why a step is not to be taken in this pass; empty if it may be.
 func (s *Stepper) refusalOf(st step) string {
 	r, refused := s.recordedRefusal(st)
@@ -149,7 +136,9 @@ func (s *Stepper) AllowRetry() (bool, error) {
 	if !s.o.Gate.retry.Swap(false) || r.Change == "" {
 		return false, nil
 	}
-	return true, s.o.Journal.Refuse(r.Retried(), journal.Record{})
+	r.Retry = true
+	s.SetOldFiles(r, OldFilesIgnored)
+	return true, s.o.Journal.Refuse(r, journal.Record{})
 }
 
 // NoteAttempt records the step under way before it is tried in waves, and whether the service is down already. Then a refusal says
@@ -203,6 +192,12 @@ func (s *Stepper) NewRefusal(why string, kind progress.FailureKind) journal.Refu
 
 // Refuse records that the step under way was refused, in one line with n.
 func (s *Stepper) Refuse(r journal.Refusal, n journal.Record) error {
+	return s.RefuseWith(r, OldFilesIgnored, n)
+}
+
+// RefuseWith is Refuse with a retry that depends on the old files.
+func (s *Stepper) RefuseWith(r journal.Refusal, old OldFiles, n journal.Record) error {
+	defer s.SetOldFiles(r, old) // after a crash in between, the earlier result keeps the retry back
 	s.refusal, s.refusedNow[r.State] = r.Why, true
 	if s.step.whole || s.step.ahead {
 		return s.o.Journal.Refuse(r, n)
@@ -216,5 +211,6 @@ func (s *Stepper) clearRefusals() error {
 	if s.IsStopped() && len(s.o.Gate.SetAside()) == 0 {
 		n.Stop = &journal.Stop{}
 	}
+	defer s.SetOldFiles(journal.Refusal{}, OldFilesIgnored) // it forgets those that have ended
 	return s.o.Journal.ForgetRefusals(n)
 }

@@ -67,6 +67,7 @@ type Options struct {
 	Composer Composer // nil: the source shows values as they are
 	Journal  *journal.Journal
 	Gate     *Gate
+	Lookout  Lookout
 
 	Prefix, File string
 	Takes        func(path string) bool
@@ -79,7 +80,6 @@ type Options struct {
 	Commands     string       // names the commands that can refuse a change
 	Work         *stall.Timer // of the mirror
 	MayRun       func() bool  // reports whether the host has its restart lock; nil: it needs none
-	ProbeIsDue   func() bool  // reports whether the probe has yet to pass with the files in place
 	// Running is mirror.Options.Running.
 	Running func(ctx context.Context) (differs map[string]record.Version, known bool, err error)
 }
