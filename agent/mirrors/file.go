@@ -98,10 +98,12 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 		behind = !used.IsZero() && (behind || v.IsZero())
 	}
 	const outOfDate = "its file is not up to date; syncagent status there says why"
-	staysInList := !visible && one.template.KeepsInEmptyList(path)
+	unjudged := progress.Verdict{Result: progress.ResultUnjudged}
 	switch {
-	case behind && (staysInList || one.template.AwaitsRepair(path, v)): // no command sees it, whatever becomes of the texts that pass it
-		s.Fault, s.Kind, s.Next = holdup.Fault(outOfDate), progress.FaultLocal, progress.Verdict{Result: progress.ResultUnjudged}
+	case behind && !visible && one.template.KeepsInEmptyList(path):
+		s.Fault, s.Kind, s.Next = holdup.Fault("its list keeps this item, because it has no other"), progress.FaultLocal, unjudged
+	case behind && one.template.AwaitsRepair(path, v): // no command sees it, whatever becomes of the texts that pass it
+		s.Fault, s.Kind, s.Next = holdup.Fault(outOfDate), progress.FaultLocal, unjudged
 	case !s.FaultOf.IsZero() && (s.FaultOf != text || behind): // of an earlier text
 		s.Fault = holdup.Reason{}
 	case !s.FaultOf.IsZero() && !one.Text().HasPlanned(path, used): // of the same text, before this value came

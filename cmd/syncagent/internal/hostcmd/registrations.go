@@ -58,6 +58,7 @@ func runPause(ctx context.Context, env *cli.Env, request *apiv1.PauseRequest, wa
 	if err != nil {
 		return err
 	}
+	w.Independent = true // a shutdown goes on after a failure, so the host has to leave every list that it can
 	r, err := cli.Ask(ctx, env, env.Agent().Registrations.Pause, request)
 	if err != nil {
 		return err

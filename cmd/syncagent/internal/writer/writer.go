@@ -53,6 +53,9 @@ type Writer struct {
 	// if all other readers are off.
 	MayBeAlone bool
 
+	// Independent says that each write counts by itself. Await then waits for the others, too, before it reports one that a host has refused.
+	Independent bool
+
 	ops              []*apiv1.Op // collected, and not sent yet
 	bytes, slotBytes int         // of ops
 	expiries         Expiries    // of ops
