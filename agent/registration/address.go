@@ -199,7 +199,7 @@ func sourceTowards(target netip.Addr, device string) netip.Addr {
 		return netip.Addr{}
 	}
 	defer conn.Close() //nolint:errcheck // nothing was sent
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+	return inPlaceOfFloating(conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap())
 }
 
 // isUsable is false for an IPv6 address that is still being checked, or that another host has.
