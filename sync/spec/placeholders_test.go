@@ -1,6 +1,9 @@
 package spec
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestUnknownPlaceholderIsRefusedUnlessItIsInForce(t *testing.T) {
 	old := Registration{Path: "/web/{self}", Text: "{hostname}:80", Probe: []string{"awk", "{print}"}}
@@ -14,5 +17,12 @@ func TestUnknownPlaceholderIsRefusedUnlessItIsInForce(t *testing.T) {
 		if err := CheckPlaceholders([]Registration{c.next}, c.inForce); (err != nil) != c.refused {
 			t.Errorf("%+v beside %d in force: %v", c.next, len(c.inForce), err)
 		}
+	}
+}
+
+func TestPathWithAnUnknownPlaceholderGetsAdviceThatWorks(t *testing.T) {
+	faults := Check(&Registration{Path: "/backends/{hostname}", Text: "x"}, Context{})
+	if len(faults) != 1 || !strings.Contains(faults[0].Message, "unknown placeholder {hostname}: only {self} and {address}") {
+		t.Errorf("the faults are %v", faults)
 	}
 }

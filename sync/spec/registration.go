@@ -9,6 +9,7 @@ import (
 
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
+	"syncagent/internal/text/placeholder"
 )
 
 // Address stands for the IP address of each host in a registration.
@@ -56,10 +57,13 @@ func (r *Registration) ProbeTimeout() time.Duration {
 // check looks at what no tag says.
 func (r *Registration) check(k *checker) {
 	differs := selfpath.In(r.Path) || strings.Contains(r.Path, Address)
+	unknown := placeholder.Check(r.Path, selfpath.Word, Address)
 	switch err := cmp.Or(record.CheckPath(r.Path), CheckPrefix(r.Path)); {
 	case r.Path == "":
 	case err != nil:
 		k.note(Refuses, "path", err)
+	case !differs && unknown != nil: // it was meant to tell the hosts apart
+		k.note(Refuses, "path", unknown)
 	case !differs:
 		k.refuse("path", "all hosts would write the same value: want a path such as %s", path.Join(r.Path, selfpath.Word))
 	}
