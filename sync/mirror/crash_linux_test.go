@@ -48,7 +48,8 @@ type crashCase struct {
 var crashCases = []crashCase{
 	{name: "pull"},
 	{name: "checked", opt: func(o *Options) { o.Check, o.Trial = shell("true"), shell("true") }},
-	{name: "refused", opt: func(o *Options) { o.Check = shell("false") }, stays: true},
+	{name: "refused", opt: func(o *Options) { o.Check = shell(refusesChanges) }, stays: true},
+	{name: "refused like the live files", opt: func(o *Options) { o.Check = shell("false") }, stays: true, shows: true},
 	{name: "rolled back", opt: func(o *Options) { o.Trial = shell("false") }, stays: true, shows: true},
 	{name: "both rolled back", opt: func(o *Options) { o.Mode, o.Trial = ModeBoth, shell("false") }, stays: true, shows: true},
 	{name: "swap", opt: func(o *Options) { o.Swap = SwapDirectory }},
@@ -144,9 +145,12 @@ func (c *crashCase) mirror(t *testing.T, src *fakeSource, d *crashDisk) *Mirror 
 	return m
 }
 
+// refusesChanges is a check that passes only with the live files.
+const refusesChanges = "test $SYNCAGENT_CHANGED = 0"
+
 // trueOrFalse does what the commands of the cases do, without a process for each of some thousand crashes.
-func trueOrFalse(_ context.Context, c trigger.Command, _ []byte, _ []string) trigger.Result {
-	if slices.Equal(c.Args, shell("false")) {
+func trueOrFalse(_ context.Context, c trigger.Command, _ []byte, env []string) trigger.Result {
+	if slices.Equal(c.Args, shell("false")) || (slices.Equal(c.Args, shell(refusesChanges)) && !slices.Contains(env, "SYNCAGENT_CHANGED=0")) {
 		return trigger.Result{Exit: 1, Err: errors.New("exit status 1")}
 	}
 	return trigger.Result{}
