@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"syncagent/acl"
 	"syncagent/internal/record"
 )
@@ -182,12 +184,23 @@ func readCopy(name string) (*Signed, error) {
 	return ParseSigned(value)
 }
 
-// File returns the definitions. A nil Signed has none.
+// parsedFiles has the last files that were parsed, by their hash. The follower looks at one that waits several times a second.
+var parsedFiles, _ = lru.New[[32]byte, File](4) // it fails only for a size below 1
+
+// File returns the definitions, which callers share and must not change. A nil Signed has none.
 func (s *Signed) File() (File, error) {
 	if s == nil {
 		return File{}, nil
 	}
-	return Parse(fmt.Sprint("the services of serial ", s.Serial), s.Text)
+	hash := s.hash()
+	if f, known := parsedFiles.Get(hash); known {
+		return f, nil
+	}
+	f, err := Parse(fmt.Sprint("the services of serial ", s.Serial), s.Text)
+	if err == nil {
+		parsedFiles.Add(hash, f)
+	}
+	return f, err
 }
 
 // For is File.For. A nil Signed has none.
