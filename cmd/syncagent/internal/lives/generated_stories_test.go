@@ -440,3 +440,13 @@ func TestG17_StepThatHasWaitedForTheLockSeesALocalEdit(t *testing.T) {
 		}
 	})
 }
+
+// The rollout applies on top of the last good state, once its host has the lock. Until then, only the rest of the write is held back.
+func TestG17_RolloutThatRepairsAPartOfAWriteWaitsForTheLock(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{
+		programOf("mirror of the shared certificate", "1,all", "check lock rollback"),
+	}}}, "", func(h *history) {
+		h.write("certs/cert=typo certs/key", 20*time.Second)
+		h.rollOut("certs/cert", certsPrefix, "all")
+	})
+}

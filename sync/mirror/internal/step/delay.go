@@ -123,10 +123,7 @@ func (s *Stepper) advanceDelayed(ctx context.Context, p plan.Plan, all parts, tu
 		}
 	}
 	if len(exempt.items) > 0 && !s.tried.exempt && s.refusalOf(exempt) == "" {
-		s.tried.exempt = true
-		err := s.applyPart(ctx, p, exempt)
-		s.noteRollout(all, exempt)
-		return true, err
+		return true, s.applyExempt(ctx, p, all, exempt)
 	}
 	if more, err := s.advanceSuccessorsAside(ctx, p, all, duties); more || err != nil {
 		return more, err

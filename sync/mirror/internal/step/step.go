@@ -247,6 +247,7 @@ type planFacts struct {
 // attempts is what one pass has tried so far. It tries each kind of step once.
 type attempts struct {
 	whole, exempt, back bool
+	exemptWaits         bool   // the next pass plans the exempt step again, so the change neither overtakes it nor lends it its refusal
 	aside               string // the change in that step; empty: it was not tried
 	ahead               string // the state that this step leads to; empty: it was not tried
 	together            bool   // see advanceTogether
@@ -318,7 +319,7 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 		return s.advanceDelayed(ctx, p, all, turn, refusal)
 	}
 	whole.forced = turn.Confirmed || restores || len(all.change)+len(all.exempt) == 0
-	goes := whole.forced || turn.Take && refusal == "" && !tried.whole
+	goes := whole.forced || (turn.Take && refusal == "" && !tried.whole && !tried.exemptWaits)
 
 	exempt, duties := all.partialSteps(s.o.Composer != nil)
 	// After a refusal the whole step is likely to fail again, and a rollout must not be blamed for that.
@@ -326,12 +327,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	onTop := len(all.change) > 0 && s.o.Journal.FileCount() > 0 // an empty directory has no state to add to
 	untried := len(exempt.items) > 0 && !tried.exempt && s.refusalOf(exempt) == ""
 	if untried && onTop && first && !s.expiriesWait(all) {
-		tried.exempt = true
 		exempt.drops, exempt.expiring = all.onlyDrops(nil), all.onlyExpiring(nil)
 		exempt.interim = s.o.Waves && !all.moves && s.backendsWait(all)
-		err := s.applyPart(ctx, p, exempt)
-		s.noteRollout(all, exempt)
-		return true, err
+		return true, s.applyExempt(ctx, p, all, exempt)
 	}
 	if goes {
 		tried.refusal, err = s.applyWhole(ctx, p, whole)
@@ -396,6 +394,15 @@ func (s *Stepper) applyWhole(ctx context.Context, p plan.Plan, whole step) (refu
 		return "", nil
 	}
 	return "", s.clearRefusals()
+}
+
+// applyExempt takes the step that applies on top of the last good state. It may end undone, as after a wait for the restart lock.
+func (s *Stepper) applyExempt(ctx context.Context, p plan.Plan, all parts, exempt step) error {
+	err := s.applyPart(ctx, p, exempt)
+	s.tried.exempt = true
+	s.tried.exemptWaits = !s.Refused() && s.o.Dir.Outdated()
+	s.noteRollout(all, exempt)
+	return err
 }
 
 // applyPart takes a step that leaves a part of the plan undone. All paths are looked at again.

@@ -42,7 +42,10 @@ func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
 	if len(all.change) > 0 || s.delay != NoDelay { // else what is exempt is the whole step
 		refuse(all.exempt, s.refusalOf(exempt))
 	}
-	refuse(slices.Concat(all.change, all.exempt), refusal)
+	refuse(all.change, refusal)
+	if !s.tried.exemptWaits {
+		refuse(all.exempt, refusal)
+	}
 	for _, i := range all.change {
 		if why := s.unwritten[s.planned(i)]; why != "" && !s.now.Pending.Decision.Held {
 			s.o.Dir.Fail(i.Path, why)
