@@ -17,6 +17,7 @@ type lockedApp struct {
 	onTrial bool          // its last restart may still be rolled back or repeated, and no other host has restarted since
 	forced  bool          // its last restart was the first one after a confirmation
 	checked bool          // its last check has passed, and no host has restarted since but for its own other applications
+	cleared *appRun       // the same for an earlier check, after which only checks of bad files have failed; nil: none
 }
 
 // The law of the lock: no host restarts while another one is down from its restart, silent or marked, and each restart follows a check
@@ -36,6 +37,11 @@ func (h *history) requireLock() {
 		switch r.command {
 		case checkCommand:
 			a.checked = r.passed()
+			if r.passed() {
+				a.cleared = &r
+			} else if len(h.harmIn(r)) == 0 {
+				a.cleared = nil
+			}
 		case probeCommand:
 			a.noteProbe(r)
 		case restartCommand:
@@ -51,8 +57,9 @@ func (h *history) requireLock() {
 			a.forced = h.wasForced(a.app, a.restart.at, r.at)
 			a.restart, a.fresh, a.checked, a.onTrial, a.wellAt = r, fresh, false, !r.passed(), forever
 			a.down = !r.passed() || (a.probe && !isFirst)
+			a.cleared = nil
 			for _, other := range rivals {
-				other.checked, other.onTrial = false, false
+				other.checked, other.cleared, other.onTrial = false, nil, false
 			}
 		}
 	}
@@ -88,7 +95,8 @@ func (h *history) freshWords(runs []appRun, i int) []*word {
 func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*lockedApp) {
 	h.seen.add("judged", "restarts under a lock")
 	down := those(rivals, func(other *lockedApp) bool { return other.down || other.restart.ended > r.at })
-	checked := !a.check || a.checked || a.onTrial || a.down
+	isCleared := a.cleared != nil && slices.Equal(a.cleared.words, r.words) // the refusal of a staged change says nothing about these files
+	checked := !a.check || a.checked || isCleared || a.onTrial || a.down
 	switch {
 	case len(down) == 0 && checked:
 	case h.wasForced(a.app, a.restart.at, r.at):
