@@ -29,8 +29,8 @@ func readTemplates(r *reader) {
 		addsRule,
 		r.entry("  templates:\n    - {name: workers"),
 		example{
-			begins: `{{ with key "access"`, on: "web2", saveAs: "access.tmpl", before: `web2: syncagent put /app/access '{"blocked":["10.0.0.9"]}'`,
-			then: "web2: syncagent render access.tmpl --prefix /app | grep -cE 'listen 443;|deny 10.0.0.9;' | grep -x 2",
+			begins: `{{ $access := key "access"`, on: "web2", saveAs: "access.tmpl", before: `web2: syncagent put /app/access '{"retries":0,"blocked":["10.0.0.9"]}'`,
+			then: "web2: syncagent render access.tmpl --prefix /app | grep -cE 'retries 0;|deny 10.0.0.9;' | grep -x 2",
 		},
 		example{
 			begins: "DB_PASSWORD=", on: "web2", saveAs: "env.tmpl", before: `web2: syncagent put /app/db/password "it's"`,
