@@ -24,6 +24,7 @@ var causeTexts = map[string]string{
 	alarmcode.CauseDrifted:      "files differ from their values, and the mirror only reports drift",
 	alarmcode.CauseUnwritable:   "some paths could not be mirrored",
 	alarmcode.CauseUnrendered:   "the file of a template could not be updated",
+	alarmcode.CauseEmptyList:    "a list of a template has no value, so it keeps its last items",
 	alarmcode.CauseReplaced:     "the mirror no longer recognizes its directory",
 	alarmcode.CauseLink:         "the mirror's directory is reached through a symbolic link",
 	alarmcode.CauseUnbound:      "the mirror's directory was replaced, and the new one is not writable until a restart",

@@ -84,10 +84,14 @@ func fill(m protoreflect.Message, above string) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if f.IsList() {
+		switch {
+		case f.IsList():
 			list := m.Mutable(f).List()
 			list.Append(value(f, list.NewElement()))
-		} else {
+		case f.IsMap():
+			entries := m.Mutable(f).Map()
+			entries.Set(value(f.MapKey(), protoreflect.Value{}).MapKey(), value(f.MapValue(), entries.NewValue()))
+		default:
 			m.Set(f, value(f, m.NewField(f)))
 		}
 	}
@@ -98,7 +102,7 @@ func fieldsOf(m protoreflect.Message, above string) (paths []string) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		path := above + string(f.Name())
 		paths = append(paths, path)
-		if f.Message() == nil || f.Message().ParentFile() != m.Descriptor().ParentFile() {
+		if f.Message() == nil || f.IsMap() || f.Message().ParentFile() != m.Descriptor().ParentFile() {
 			return true
 		}
 		if f.IsList() {
