@@ -302,6 +302,9 @@ func TestG14_BadFileWhoseBackupIsLostDoesNotPass(t *testing.T) {
 			if time.Now().After(limit) {
 				w.t.Fatal("it does not try again:", h)
 			}
+			if strings.Contains(h.String(), "it is tried again when the probe passes") {
+				w.must(os.RemoveAll(filepath.Join(h.top, "ill")))
+			}
 		}
 		h.switchOff()
 		backups, _ := filepath.Glob(filepath.Join(h.top, "data", "mirrors", "*-prev"))

@@ -14,6 +14,7 @@ import (
 	"syncagent/agent/mirrors/internal/mirrortest"
 	"syncagent/internal/test/testkit"
 	"syncagent/sync/mirror"
+	"syncagent/sync/spec"
 )
 
 // unaskedCase is a cause that changes files without a put, or must not.
@@ -248,6 +249,10 @@ func TestChangesWithoutAPut(t *testing.T) {
 					}
 				}
 				inOrder(c.event)(w)
+				if c.want.probeFails { // the application has its timeout to come up
+					time.Sleep(spec.DefaultTimeout)
+					synctest.Wait()
+				}
 				for _, h := range w.hosts {
 					want := c.want
 					if h.template {
