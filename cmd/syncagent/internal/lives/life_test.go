@@ -149,6 +149,9 @@ func (l *life) trySign(at *host, args ...string) result {
 	if r.code == cli.ExitReplicas && slices.Contains(args, "revoke") { // it is in force here, and the admin keeps the agent running
 		r.code = cli.ExitOK
 	}
+	if r.code == cli.ExitPartly && strings.Contains(r.stderr, "may be registrations") { // it is in force, and no host here registers
+		r.code = cli.ExitOK
+	}
 	if r.code == cli.ExitOK {
 		l.heard(r.stderr)
 	}
