@@ -13,6 +13,7 @@ import (
 // OldFiles is what the probe says about the files that a rollback has restored. Its values are stored.
 type OldFiles string
 
+// What the probe has found.
 const (
 	OldFilesIgnored OldFiles = ""        // Refusal.Retry decides alone
 	OldFilesUnknown OldFiles = "unknown" // their probe has not ended, so there is no retry yet
