@@ -40,6 +40,13 @@ func fieldValue(of protoreflect.Message, f protoreflect.FieldDescriptor) any {
 	if f.HasPresence() && !of.Has(f) {
 		return nil
 	}
+	if f.IsMap() {
+		out := map[string]any{}
+		for key, v := range of.Get(f).Map().Range {
+			out[key.String()] = singleValue(f.MapValue(), v)
+		}
+		return out
+	}
 	if !f.IsList() {
 		return singleValue(f, of.Get(f))
 	}
