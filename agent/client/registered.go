@@ -10,7 +10,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 )
 
-// Registered returns those of some paths whose value is a registration, or whose last one was. It leaves out what the caller may not read.
+// Registered returns the given paths whose present or last value is a registration. It leaves out paths that the caller may not read.
 func (c *Client) Registered(ctx context.Context, paths []string) (registered []string, err error) {
 	for some := range slices.Chunk(paths, api.MaxKnown) {
 		r, err := c.KV.Known(ctx, connect.NewRequest(&apiv1.KnownRequest{RegisteredAmong: some}))

@@ -63,7 +63,7 @@ func (d *Direct) Known(ctx context.Context, versions []*apiv1.KnownRequest_Versi
 	return d.service.known(ctx, d.service.Store.Policy(), versions)
 }
 
-// Registered returns those of some paths that belong to a registration.
+// Registered returns the given paths that belong to a registration.
 func (d *Direct) Registered(ctx context.Context, paths []string) ([]string, error) {
 	return d.service.registered(ctx, d.service.Store.Policy(), paths)
 }

@@ -37,7 +37,7 @@ func (s *Service) Known(ctx context.Context, r *connect.Request[apiv1.KnownReque
 	return Respond(&apiv1.KnownResponse{Answers: answers, Incoming: incoming, Registered: registered}, err)
 }
 
-// registered returns those of some paths that the caller may read, and that belong to a registration.
+// registered returns the given paths that belong to a registration. It leaves out paths that the caller may not read.
 func (s *Service) registered(ctx context.Context, p *acl.Policy, paths []string) (found []string, err error) {
 	if len(paths) > api.MaxKnown {
 		return nil, BadRequest("registered_among: want at most %d paths, not %d", api.MaxKnown, len(paths))

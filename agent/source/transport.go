@@ -26,7 +26,7 @@ type transport interface {
 	Known(ctx context.Context, versions []*apiv1.KnownRequest_Version) ([]*apiv1.KnownResponse_Answer, error)
 	// Incoming returns the large values below a prefix that are on their way to the agent.
 	Incoming(ctx context.Context, prefix string) ([]*apiv1.KnownResponse_Incoming, error)
-	// Registered returns those of some paths that belong to a registration.
+	// Registered returns the given paths that belong to a registration.
 	Registered(ctx context.Context, paths []string) ([]string, error)
 	// PathModes returns what puts without a mode would keep, in the order of the paths.
 	PathModes(ctx context.Context, paths []string, keyed ...string) ([]*apiv1.PathMode, error)

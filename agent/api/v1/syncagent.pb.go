@@ -2099,7 +2099,7 @@ type KnownRequest struct {
 	Versions []*KnownRequest_Version `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
 	// A prefix: also name the large values below it that are on their way.
 	IncomingBelow string `protobuf:"bytes,2,opt,name=incoming_below,json=incomingBelow,proto3" json:"incoming_below,omitempty"`
-	// At most 1000 paths: also name those of them that belong to a registration.
+	// Asks which of these paths belong to a registration. At most 1000.
 	RegisteredAmong []string `protobuf:"bytes,3,rep,name=registered_among,json=registeredAmong,proto3" json:"registered_among,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
