@@ -16547,7 +16547,9 @@ type KnownResponse_Answer struct {
 	// Only with these headers: the path shows this version, which has replaced one that had not expired yet, and expires later than that.
 	Extends bool `protobuf:"varint,24,opt,name=extends,proto3" json:"extends,omitempty"`
 	// An admin has erased the version.
-	Erased        bool `protobuf:"varint,26,opt,name=erased,proto3" json:"erased,omitempty"`
+	Erased bool `protobuf:"varint,26,opt,name=erased,proto3" json:"erased,omitempty"`
+	// The version is a registration, has a TTL or is void, and its author may no longer write the path. A new name alone does not count.
+	AuthorRemoved bool `protobuf:"varint,27,opt,name=author_removed,json=authorRemoved,proto3" json:"author_removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16690,6 +16692,13 @@ func (x *KnownResponse_Answer) GetExtends() bool {
 func (x *KnownResponse_Answer) GetErased() bool {
 	if x != nil {
 		return x.Erased
+	}
+	return false
+}
+
+func (x *KnownResponse_Answer) GetAuthorRemoved() bool {
+	if x != nil {
+		return x.AuthorRemoved
 	}
 	return false
 }
@@ -17008,7 +17017,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x10registered_among\x18\x03 \x03(\tR\x0fregisteredAmong\x1a7\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xd0\x06\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xf7\x06\n" +
 	"\rKnownResponse\x12@\n" +
 	"\bincoming\x18\x02 \x03(\v2$.syncagent.v1.KnownResponse.IncomingR\bincoming\x12\x1e\n" +
 	"\n" +
@@ -17020,7 +17029,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x17\n" +
 	"\ano_room\x18\x03 \x01(\bR\x06noRoom\x12\x18\n" +
 	"\aarrived\x18\x04 \x01(\bR\aarrived\x12\x18\n" +
-	"\aflowing\x18\x05 \x01(\bR\aflowing\x1a\x96\x04\n" +
+	"\aflowing\x18\x05 \x01(\bR\aflowing\x1a\xbd\x04\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\bR\x05known\x12-\n" +
 	"\adeleted\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\adeleted\x12\x1c\n" +
@@ -17039,7 +17048,8 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"renewed_as\x18\x16 \x01(\tR\trenewedAs\x12\x18\n" +
 	"\aextends\x18\x18 \x01(\bR\aextends\x12\x16\n" +
-	"\x06erased\x18\x1a \x01(\bR\x06erased\"\xed\x02\n" +
+	"\x06erased\x18\x1a \x01(\bR\x06erased\x12%\n" +
+	"\x0eauthor_removed\x18\x1b \x01(\bR\rauthorRemoved\"\xed\x02\n" +
 	"\vWaitRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
