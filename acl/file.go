@@ -63,6 +63,8 @@ type File struct {
 	past map[record.PublicKey][]Rule // the rules of each retired key; see pastMark
 	kept map[record.PublicKey]bool   // see keptMark
 
+	formerNames map[record.PublicKey]string // see formerNameMark
+
 	lineage *Lineage // nil: the text has no parent
 	// While a fork is open, agents judge by a file with further lines: see withForks.
 	inherited string

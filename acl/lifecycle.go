@@ -68,16 +68,6 @@ func (d *document) revoke(f *File, key record.PublicKey) int {
 	return d.append(line)
 }
 
-const formerNameMark = "  # was "
-
-// formerNameComment returns the comment of a key that had a name.
-func formerNameComment(alias string) string {
-	if alias == "" {
-		return ""
-	}
-	return formerNameMark + alias
-}
-
 // RevokedAs reports whether a text revokes a key that had this name, by the comment that Revoke writes.
 func RevokedAs(text []byte, alias string) bool {
 	for line := range strings.Lines(string(text)) {

@@ -264,6 +264,7 @@ func (p *parser) formerKey() { p.keyLine(&p.file.Former) }
 func (p *parser) keyLine(lines *[]KeyLine) {
 	if k, ok := p.key(1); ok {
 		*lines = append(*lines, KeyLine{k, p.num})
+		p.noteFormerName(k)
 	}
 }
 

@@ -331,7 +331,7 @@ func (p *Policy) LosesPlace(k record.PublicKey, next *Policy) bool {
 // Revoked reports whether any text revokes k.
 func (p *Policy) Revoked(k record.PublicKey) bool { return p.orNone().revoked[k] }
 
-// Alias returns the name of k, empty if no identity line names it. A revoked or retired key keeps its name.
+// Alias returns the name of k, empty if no identity line names it. A retired key keeps its name; for a revoked one, see AuthorName.
 func (p *Policy) Alias(k record.PublicKey) string {
 	if w := p.principal(k); w != nil {
 		return w.alias

@@ -12,7 +12,7 @@ import (
 )
 
 // Labels converts items to messages that name their authors. It caches the names, because a list has many entries of few authors.
-// Without a policy, authors have no aliases. It is for one goroutine.
+// An author that was revoked or removed keeps its name. Without a policy, authors have no aliases. It is for one goroutine.
 type Labels struct {
 	Policy *acl.Policy
 	known  map[record.PublicKey]label
@@ -26,7 +26,7 @@ func (l *Labels) of(k record.PublicKey) label {
 	}
 	n := label{id: k.String()}
 	if l.Policy != nil {
-		n.alias = l.Policy.Alias(k)
+		n.alias = l.Policy.AuthorName(k)
 	}
 	if l.known == nil || len(l.known) >= 1024 {
 		l.known = map[record.PublicKey]label{}

@@ -136,6 +136,9 @@ func (b *Base) plan(ctx context.Context, edit Edit, m mode) (*Plan, error) {
 	if err := p.markKept(); err != nil {
 		return plan, err
 	}
+	if err := p.keepNames(); err != nil {
+		return plan, err
+	}
 	plan.Repeats = p.mayRepeat && p.repeats()
 	if !plan.Repeats {
 		plan.Text = p.text
