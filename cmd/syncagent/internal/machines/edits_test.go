@@ -128,7 +128,9 @@ type fleet struct {
 	names  int
 }
 
+// newFleet makes the test parallel, since a fleet waits most of the time.
 func newFleet(t *testing.T) *fleet {
+	t.Parallel()
 	top, err := os.MkdirTemp("", "edits") // the name of the test would be too long for sockets
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(top) })
@@ -490,6 +492,7 @@ func TestServicesWithoutValuesCostALateHostNoOthers(t *testing.T) {
 
 func TestFailedWaitNamesAMissingReadRule(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	for kind, entry := range map[string]string{
 		"mirror":   `mirrors: [{name: app, prefix: /p0, dir: 'SRV/app'}]`,
 		"template": `templates: [{name: app, source: /t/key, from_store: true, destination: 'SRV/app'}]`,

@@ -42,8 +42,13 @@ func TestMain(m *testing.M) {
 	os.Exit(cli.Program{Version: "test", AddCommands: commands.Add}.Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
+// stateDirMu guards services.StateDir in the process of the tests, where it names one host at a time.
+var stateDirMu sync.Mutex
+
 // optIn does what `services enable` does before it starts the units, for the host in a directory.
 func optIn(ctx context.Context, dir string, cfg *config.Config) error {
+	stateDirMu.Lock()
+	defer stateDirMu.Unlock()
 	defer func(old string) { services.StateDir = old }(services.StateDir)
 	services.StateDir = dir + "/state"
 	if err := os.MkdirAll(dir+"/units", 0o700); err != nil {

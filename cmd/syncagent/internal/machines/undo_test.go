@@ -86,6 +86,7 @@ func TestTrialWaitsForTheVerdictOnAValue(t *testing.T) {
 // The refused command runs in a rollback only if it may have loaded files that are gone now.
 func TestRollbackRepeatsARefusedCommandOnlyForOtherFiles(t *testing.T) {
 	testkit.Slow(t)
+	t.Parallel()
 	for _, c := range []struct{ name, settings, want string }{
 		{"no file has changed", failingProbe + ", prefix: /p0", "new old"},
 		{"the check has refused files in place", "check: 'false', check_in_place: true, prefix: /p1", "old"},
