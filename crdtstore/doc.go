@@ -27,6 +27,7 @@
 //	chain      the version vector, forks and truncation points
 //	engine     go-ds-crdt, which makes the blocks of this agent
 //	feed       the last changes in memory, and which watches they concern
+//	newest     the newest versions in the order of time, without heartbeats
 //	incoming   what came too early: a block before the one that it follows, an entry before its block
 //	missing    what has not come, and whom to ask for it
 //	audit      what the agent showed that made a backup

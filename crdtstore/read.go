@@ -347,15 +347,7 @@ func (n *Snapshot) Version(path string, v record.Version) (Item, error) {
 
 // Before returns the item that follows a version in History, with its value, or ErrNotFound. It does not read the rest of the history.
 func (n *Snapshot) Before(path string, v record.Version) (Item, error) {
-	var before *view.Slot
-	key := n.s.network.PathKey(path)
-	err := n.scanSlots(key[:], schema.SlotKey(key, v), true, func(_ []byte, s *view.Slot) (more bool, _ error) {
-		if s.Version != v && s.InHistory() && n.may(s) {
-			s.Data = bytes.Clone(s.Data)
-			before = s
-		}
-		return before == nil, nil
-	})
+	before, err := n.slotBelow(n.s.network.PathKey(path), v)
 	if err != nil {
 		return Item{}, n.corrupt(path, err)
 	}
@@ -378,11 +370,10 @@ func (n *Snapshot) History(path string, values bool) ([]Item, error) {
 		if !s.InHistory() || !n.may(s) {
 			continue
 		}
-		item, err := n.pastItem(path, s, values)
+		item, err := n.awaitedItem(path, s, values)
 		if err != nil {
 			return nil, err
 		}
-		item.Awaited = !s.Holds() && !s.Erased && n.s.loop.Wants.Awaits(s.PathKey(), s.Version)
 		items = append(items, item)
 	}
 	if len(items) == 0 {

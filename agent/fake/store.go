@@ -289,14 +289,26 @@ func (s *snapshot) FirstWritten(context.Context, []crdtstore.Item, []string) (st
 	return "", nil
 }
 
-func (s *snapshot) Recent(limit int) (list []crdtstore.Event, err error) {
+// Writes gives each event as a write of its own.
+func (s *snapshot) Writes(_ context.Context, _ crdtstore.WriteQuery, fn func(crdtstore.Logged) error) error {
 	for _, e := range slices.Backward(s.events) {
-		if len(list) < limit {
-			list = append(list, e)
+		path := crdtstore.LoggedPath{Item: e.Item, Current: s.items[e.Item.Path].Version == e.Item.Version}
+		if err := fn(crdtstore.Logged{Version: e.Item.Version, Author: e.Item.Author, Paths: []crdtstore.LoggedPath{path}}); err != nil {
+			return err
 		}
 	}
-	return list, nil
+	return nil
 }
+
+func (*snapshot) FindWrites(context.Context, func(record.ID) bool) ([]crdtstore.Logged, error) {
+	return nil, nil
+}
+
+func (*snapshot) Around(string, []record.Version) (crdtstore.Around, error) {
+	return crdtstore.Around{}, nil
+}
+
+func (*snapshot) ForgottenUntil() time.Time { return time.Time{} }
 
 func (s *snapshot) Cursor() string { return s.cursor }
 func (*snapshot) Close()           {}

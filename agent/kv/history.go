@@ -54,7 +54,7 @@ func (s *Service) History(ctx context.Context, r *connect.Request[apiv1.HistoryR
 			break
 		}
 		size += len(items[i].Value)
-		out.Entries = append(out.Entries, l.past(&items[i]))
+		out.Entries = append(out.Entries, l.Past(&items[i]))
 		if r.Msg.GetHosts() && !l.Policy.Member(items[i].Author) {
 			signed = append(signed, items[i])
 		}
@@ -81,8 +81,8 @@ func (l *Labels) hostsOf(ctx context.Context, snap Snapshot, versions []crdtstor
 	return hosts, err
 }
 
-// past is Entry for a version of history.
-func (l *Labels) past(i *crdtstore.Item) *apiv1.Entry {
+// Past is Entry for a version of history.
+func (l *Labels) Past(i *crdtstore.Item) *apiv1.Entry {
 	e := l.Entry(i)
 	if i.Size < 0 {
 		e.Size, e.Dropped, e.Awaited, e.Erased = 0, true, i.Awaited, i.Erased

@@ -242,7 +242,7 @@ func (s *Service) ListTo(ctx context.Context, r *apiv1.ListRequest, send func(*a
 		if !r.GetValues() {
 			i.Value = nil
 		}
-		e := l.past(&i)
+		e := l.Past(&i)
 		if byPaths && after == "" {
 			e.Outdated = gaps.GetOutdated() > 0 && notArrived(lookupError(b.Snapshot, i.Path))
 		}

@@ -98,6 +98,12 @@ type Snapshot interface {
 	ByRollout(path string, v record.Version) (bool, error)
 	Missed(path string, v record.Version) bool
 
+	// The log of changes; see package changelog.
+	Writes(ctx context.Context, q crdtstore.WriteQuery, fn func(crdtstore.Logged) error) error
+	FindWrites(ctx context.Context, wanted func(record.ID) bool) ([]crdtstore.Logged, error)
+	Around(path string, own []record.Version) (crdtstore.Around, error)
+	ForgottenUntil() time.Time
+
 	// What an erasure would remove.
 	PlanErasure(ctx context.Context, path string, recursive bool) ([]erasure.PathPlan, error)
 	HasSlotFrom(key record.Tag, v record.Version) (bool, error)
@@ -112,7 +118,6 @@ type Snapshot interface {
 	KeptOfRevoked(ctx context.Context, next *acl.Policy) (map[acl.Keep]record.PublicKey, error)
 
 	Written(ctx context.Context, author record.PublicKey, since record.HLC, fn func(item crdtstore.Item, shown bool) error) error
-	Recent(limit int) ([]crdtstore.Event, error)
 	Cursor() string
 	Number() uint64
 	Close()

@@ -49,6 +49,7 @@ func (s *Server) services() map[string]http.Handler {
 	}))
 	add(apiv1connect.NewWritesHandler(writes{s}, own))
 	add(apiv1connect.NewErasuresHandler(s.kvService(s.values), own))
+	add(apiv1connect.NewChangesHandler(changes{s.service, s.values}, own))
 	add(apiv1connect.NewAgentHandler(s.service, own))
 	add(apiv1connect.NewMembershipHandler(s.service, own))
 	add(apiv1connect.NewMirrorsHandler(s.service, own))

@@ -97,9 +97,6 @@ type pagePrefix struct {
 	Count  int64
 }
 
-// pageChange is a path that shows something else since then.
-type pageChange struct{ Time, What, Path, By, Size string }
-
 // Way says how the hosts of Relayed were reached.
 func (v *pageData) Way() string { return progress.WayToAsk(len(v.GetPeers())) }
 

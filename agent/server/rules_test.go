@@ -131,6 +131,7 @@ var expected = map[string]struct{ in, sent string }{
 	"/syncagent.v1.Policy/Preview":            {"auditor owner", `{}`},
 	"/syncagent.v1.Policy/Written":            {"auditor owner", `{}`},
 
+	"/syncagent.v1.Changes/Log":      {anyCaller, `{}`},
 	"/syncagent.v1.Erasures/Plan":    {readers, `{"path":"/conf/a"}`},
 	"/syncagent.v1.Erasures/Publish": {"control owner person", `{}`}, // the signature of an admin is judged
 	"/syncagent.v1.Erasures/Orders":  {"control owner person", `{}`},

@@ -17,7 +17,6 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/fleet"
-	"syncagent/agent/kv"
 	"syncagent/agent/server/access"
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
@@ -51,6 +50,7 @@ type statusPage struct {
 	streams limit
 	hosts   *fleet.Board
 	counted recent[counted]
+	log     pageLog
 }
 
 func newStatusPage(stop context.Context, s *service, o PageOptions) *statusPage {
@@ -240,44 +240,9 @@ func memoryInUse() uint64 {
 }
 
 const (
-	pageChanges = 50
 	countEvery  = 30 * time.Second // counting goes over all entries
 	maxPrefixes = 100
 )
-
-// changes puts the last changes into words, newest first. Without full they name no path.
-func (p *statusPage) changes(full bool) []pageChange {
-	s := p.service.Store
-	snap, err := s.Snapshot()
-	if err != nil {
-		return nil // the agent stops
-	}
-	defer snap.Close()
-	events, err := snap.Recent(pageChanges)
-	if err != nil {
-		return nil // there is an alarm
-	}
-	l := kv.Labels{Policy: s.Policy()}
-	var list []pageChange
-	for _, e := range events {
-		internal := record.Reserved(e.Item.Path) || record.Confirms(e.Item.Path)
-		if internal || e.Type == crdtstore.EventPolicy { // a policy event has no details to show
-			continue
-		}
-		c := pageChange{What: "put", Size: api.ByteCount(uint64(e.Item.Size))}
-		if e.Type == crdtstore.EventDelete {
-			c.What, c.Size = "delete", ""
-		}
-		if full {
-			c.Path = e.Item.Path
-		}
-		if !e.Item.Version.IsZero() { // what went with a right has none
-			c.Time, c.By = api.UTC(e.Item.Version.HLC.Time()), l.Name(e.Item.Author)
-		}
-		list = append(list, c)
-	}
-	return list
-}
 
 // counted is what goes over everything to be known.
 type counted struct {

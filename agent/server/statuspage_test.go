@@ -16,9 +16,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
-	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
-	"syncagent/internal/record"
 )
 
 // TestPageView holds the one word for each state, and what is left out for who may not see names of paths.
@@ -246,19 +244,6 @@ func TestStatusPageListsEachPrefixOnce(t *testing.T) {
 	}
 	if got, want := s.page.count().prefixes, []pagePrefix{{"/a", 2}, {"/a-b", 1}, {"/a.c", 1}}; !slices.Equal(got, want) {
 		t.Error(got)
-	}
-}
-
-// A confirmed removal is stored as the delete of a path that nobody wrote. It is not a change to show.
-func TestStatusPageLeavesOutConfirmations(t *testing.T) {
-	s := startServer(t)
-	store := s.service.Store.(*fake.Store)
-	for _, path := range []string{"/site/a", record.Confirmation("/site/b", record.Version{})} {
-		store.Events = append(store.Events, crdtstore.Event{Type: crdtstore.EventDelete, Item: crdtstore.Item{Path: path}})
-	}
-	changes := (&statusPage{service: s.service}).changes(true)
-	if len(changes) != 1 || changes[0].Path != "/site/a" {
-		t.Errorf("the page shows %v", changes)
 	}
 }
 

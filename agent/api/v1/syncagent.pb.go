@@ -598,7 +598,7 @@ func (x MirrorActivity_Doing) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorActivity_Doing.Descriptor instead.
 func (MirrorActivity_Doing) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type PathMode_State int32
@@ -656,7 +656,7 @@ func (x PathMode_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PathMode_State.Descriptor instead.
 func (PathMode_State) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type Verdict_Result int32
@@ -714,7 +714,7 @@ func (x Verdict_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Result.Descriptor instead.
 func (Verdict_Result) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type MirrorHold_Kind int32
@@ -801,7 +801,7 @@ func (x MirrorHold_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorHold_Kind.Descriptor instead.
 func (MirrorHold_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66, 0}
 }
 
 type HostAnswer_None int32
@@ -856,7 +856,7 @@ func (x HostAnswer_None) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HostAnswer_None.Descriptor instead.
 func (HostAnswer_None) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
 }
 
 type FillAnswer_Kind int32
@@ -914,7 +914,7 @@ func (x FillAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FillAnswer_Kind.Descriptor instead.
 func (FillAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133, 0}
 }
 
 type WaveAnswer_Kind int32
@@ -973,7 +973,7 @@ func (x WaveAnswer_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaveAnswer_Kind.Descriptor instead.
 func (WaveAnswer_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164, 0}
 }
 
 type LockRequest_Need int32
@@ -1029,7 +1029,7 @@ func (x LockRequest_Need) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LockRequest_Need.Descriptor instead.
 func (LockRequest_Need) EnumDescriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{175, 0}
 }
 
 // Rule says who may make a call, and whether clients may repeat it.
@@ -1082,6 +1082,562 @@ func (x *Rule) GetBy() Rule_By {
 func (x *Rule) GetRepeatable() bool {
 	if x != nil {
 		return x.Repeatable
+	}
+	return false
+}
+
+type ChangesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ListRequest. A change then has only its values below the prefix.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Absent: as far as the history goes.
+	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// At most so many, 1 to 1000; 0: 20.
+	Limit int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Also list heartbeats, renewals, locks and the other writes of syncagent itself. This reads all versions in the store.
+	Own bool `protobuf:"varint,4,opt,name=own,proto3" json:"own,omitempty"`
+	// Ask the connected hosts about the changes that are still current. They have about a second.
+	Results bool `protobuf:"varint,5,opt,name=results,proto3" json:"results,omitempty"`
+	// Only the change that has a write or a policy whose ID begins with these 7 to 64 hex digits. Only with results. This reads all
+	// versions in the store.
+	Id            string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesRequest) Reset() {
+	*x = ChangesRequest{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesRequest) ProtoMessage() {}
+
+func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
+func (*ChangesRequest) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ChangesRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ChangesRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ChangesRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ChangesRequest) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
+}
+
+func (x *ChangesRequest) GetResults() bool {
+	if x != nil {
+		return x.Results
+	}
+	return false
+}
+
+func (x *ChangesRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type ChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent in the messages with the other fields.
+	Change *LoggedChange `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
+	// With id, after the change: its paths.
+	Paths []*LoggedPath `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	// The limit has left out older changes.
+	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// The caller or this agent may not read the whole prefix, or the policies. This does not tell whether there are hidden changes.
+	Denied bool `protobuf:"varint,4,opt,name=denied,proto3" json:"denied,omitempty"`
+	// Changes up to this time have left the history. Absent: none is known to be missing among those that were asked for.
+	HistoryEnds *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=history_ends,json=historyEnds,proto3" json:"history_ends,omitempty"`
+	// This agent is new, or waits for values, so changes may be missing.
+	NotArrived    bool `protobuf:"varint,6,opt,name=not_arrived,json=notArrived,proto3" json:"not_arrived,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangesResponse) Reset() {
+	*x = ChangesResponse{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangesResponse) ProtoMessage() {}
+
+func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
+func (*ChangesResponse) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ChangesResponse) GetChange() *LoggedChange {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetPaths() []*LoggedPath {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *ChangesResponse) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+func (x *ChangesResponse) GetHistoryEnds() *timestamppb.Timestamp {
+	if x != nil {
+		return x.HistoryEnds
+	}
+	return nil
+}
+
+func (x *ChangesResponse) GetNotArrived() bool {
+	if x != nil {
+		return x.NotArrived
+	}
+	return false
+}
+
+// LoggedChange is a run of apply or undo, a write, a policy or a services file.
+type LoggedChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 64 hex digits, the same on every host: the ID of its first write, or the hash of its policy.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// For a policy alone: when this agent took it.
+	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	// As in Entry.
+	Author string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
+	Alias  string `protobuf:"bytes,4,opt,name=alias,proto3" json:"alias,omitempty"`
+	// The versions of its writes, without an index.
+	Writes []string `protobuf:"bytes,5,rep,name=writes,proto3" json:"writes,omitempty"`
+	// The number of its values, and the paths of up to 1024 of them.
+	Values int64    `protobuf:"varint,6,opt,name=values,proto3" json:"values,omitempty"`
+	Paths  []string `protobuf:"bytes,7,rep,name=paths,proto3" json:"paths,omitempty"`
+	// It has published a services file.
+	Services bool `protobuf:"varint,8,opt,name=services,proto3" json:"services,omitempty"`
+	// The hashes of its policies, the first one first.
+	Policies []string `protobuf:"bytes,9,rep,name=policies,proto3" json:"policies,omitempty"`
+	// syncagent has written it by itself.
+	Own bool `protobuf:"varint,10,opt,name=own,proto3" json:"own,omitempty"`
+	// The name of its deploy file. This and the next five fields are the word of its author, and for callers that may read its record.
+	Deploy  string `protobuf:"bytes,11,opt,name=deploy,proto3" json:"deploy,omitempty"`
+	Commit  string `protobuf:"bytes,12,opt,name=commit,proto3" json:"commit,omitempty"`
+	Edited  bool   `protobuf:"varint,13,opt,name=edited,proto3" json:"edited,omitempty"`
+	Message string `protobuf:"bytes,14,opt,name=message,proto3" json:"message,omitempty"`
+	// The ID of the change that it has taken back, and whether that was an undo whose content it brings back.
+	Undoes string `protobuf:"bytes,15,opt,name=undoes,proto3" json:"undoes,omitempty"`
+	Redo   bool   `protobuf:"varint,16,opt,name=redo,proto3" json:"redo,omitempty"`
+	// It has paths that the caller or this agent may not read. Only with id is this complete.
+	Denied bool `protobuf:"varint,17,opt,name=denied,proto3" json:"denied,omitempty"`
+	// With id: some of its versions have left the history, or have not arrived.
+	Incomplete bool `protobuf:"varint,18,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// One of its values or policies is still in force.
+	Current bool `protobuf:"varint,19,opt,name=current,proto3" json:"current,omitempty"`
+	// Absent: the hosts were not asked.
+	Result        *ChangeResult `protobuf:"bytes,20,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoggedChange) Reset() {
+	*x = LoggedChange{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoggedChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoggedChange) ProtoMessage() {}
+
+func (x *LoggedChange) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoggedChange.ProtoReflect.Descriptor instead.
+func (*LoggedChange) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LoggedChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *LoggedChange) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetWrites() []string {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *LoggedChange) GetValues() int64 {
+	if x != nil {
+		return x.Values
+	}
+	return 0
+}
+
+func (x *LoggedChange) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *LoggedChange) GetServices() bool {
+	if x != nil {
+		return x.Services
+	}
+	return false
+}
+
+func (x *LoggedChange) GetPolicies() []string {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+func (x *LoggedChange) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
+}
+
+func (x *LoggedChange) GetDeploy() string {
+	if x != nil {
+		return x.Deploy
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetEdited() bool {
+	if x != nil {
+		return x.Edited
+	}
+	return false
+}
+
+func (x *LoggedChange) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetUndoes() string {
+	if x != nil {
+		return x.Undoes
+	}
+	return ""
+}
+
+func (x *LoggedChange) GetRedo() bool {
+	if x != nil {
+		return x.Redo
+	}
+	return false
+}
+
+func (x *LoggedChange) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+func (x *LoggedChange) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+func (x *LoggedChange) GetCurrent() bool {
+	if x != nil {
+		return x.Current
+	}
+	return false
+}
+
+func (x *LoggedChange) GetResult() *ChangeResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+// ChangeResult says how far the hosts are with the current part of a change.
+type ChangeResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The members that may read it.
+	Hosts int32 `protobuf:"varint,1,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	// Those that have stored it, and have run the commands of their mirrors.
+	Live int32 `protobuf:"varint,2,opt,name=live,proto3" json:"live,omitempty"`
+	// The names of those that have refused or stopped it.
+	RefusedBy     []string `protobuf:"bytes,3,rep,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeResult) Reset() {
+	*x = ChangeResult{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeResult) ProtoMessage() {}
+
+func (x *ChangeResult) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeResult.ProtoReflect.Descriptor instead.
+func (*ChangeResult) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ChangeResult) GetHosts() int32 {
+	if x != nil {
+		return x.Hosts
+	}
+	return 0
+}
+
+func (x *ChangeResult) GetLive() int32 {
+	if x != nil {
+		return x.Live
+	}
+	return 0
+}
+
+func (x *ChangeResult) GetRefusedBy() []string {
+	if x != nil {
+		return x.RefusedBy
+	}
+	return nil
+}
+
+// LoggedPath is what a change has done at one path.
+type LoggedPath struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The last version that the change has written.
+	After *Entry `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// The version below its first one that counts by the policy in force. It has no version if there was none, or if that is not known.
+	// It is dropped if this agent cannot tell what it held.
+	Before *Entry `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	// The versions above its first one that others have written, the newest first, up to 100.
+	Later []*Entry `protobuf:"bytes,3,rep,name=later,proto3" json:"later,omitempty"`
+	// The newest version has the content, mode and expiry of before, or of after.
+	IsBefore bool `protobuf:"varint,4,opt,name=is_before,json=isBefore,proto3" json:"is_before,omitempty"`
+	IsAfter  bool `protobuf:"varint,5,opt,name=is_after,json=isAfter,proto3" json:"is_after,omitempty"`
+	// Before and after have the same bytes.
+	SameContent bool `protobuf:"varint,6,opt,name=same_content,json=sameContent,proto3" json:"same_content,omitempty"`
+	// Before is a registration, or a host's value for a restart lock.
+	BeforeIsOwn   bool `protobuf:"varint,7,opt,name=before_is_own,json=beforeIsOwn,proto3" json:"before_is_own,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoggedPath) Reset() {
+	*x = LoggedPath{}
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoggedPath) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoggedPath) ProtoMessage() {}
+
+func (x *LoggedPath) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoggedPath.ProtoReflect.Descriptor instead.
+func (*LoggedPath) Descriptor() ([]byte, []int) {
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *LoggedPath) GetAfter() *Entry {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *LoggedPath) GetBefore() *Entry {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *LoggedPath) GetLater() []*Entry {
+	if x != nil {
+		return x.Later
+	}
+	return nil
+}
+
+func (x *LoggedPath) GetIsBefore() bool {
+	if x != nil {
+		return x.IsBefore
+	}
+	return false
+}
+
+func (x *LoggedPath) GetIsAfter() bool {
+	if x != nil {
+		return x.IsAfter
+	}
+	return false
+}
+
+func (x *LoggedPath) GetSameContent() bool {
+	if x != nil {
+		return x.SameContent
+	}
+	return false
+}
+
+func (x *LoggedPath) GetBeforeIsOwn() bool {
+	if x != nil {
+		return x.BeforeIsOwn
 	}
 	return false
 }
@@ -1139,7 +1695,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[1]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1707,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[1]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1720,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{1}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Entry) GetPath() string {
@@ -1349,7 +1905,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[2]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1917,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[2]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1930,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{2}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutRequest) GetPath() string {
@@ -1501,7 +2057,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[3]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +2069,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[3]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +2082,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{3}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteRequest) GetPath() string {
@@ -1564,7 +2120,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[4]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +2132,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[4]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +2145,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{4}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Op) GetOp() isOp_Op {
@@ -1643,7 +2199,7 @@ type BatchRequest struct {
 
 func (x *BatchRequest) Reset() {
 	*x = BatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[5]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +2211,7 @@ func (x *BatchRequest) String() string {
 func (*BatchRequest) ProtoMessage() {}
 
 func (x *BatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[5]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +2224,7 @@ func (x *BatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
 func (*BatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{5}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BatchRequest) GetOps() []*Op {
@@ -1700,7 +2256,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[6]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +2268,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[6]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +2281,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{6}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WriteResponse) GetVersion() string {
@@ -1780,7 +2336,7 @@ type ManyRequest struct {
 
 func (x *ManyRequest) Reset() {
 	*x = ManyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[7]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +2348,7 @@ func (x *ManyRequest) String() string {
 func (*ManyRequest) ProtoMessage() {}
 
 func (x *ManyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[7]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +2361,7 @@ func (x *ManyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManyRequest.ProtoReflect.Descriptor instead.
 func (*ManyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{7}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ManyRequest) GetWrites() []*BatchRequest {
@@ -1825,7 +2381,7 @@ type ManyResponse struct {
 
 func (x *ManyResponse) Reset() {
 	*x = ManyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[8]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +2393,7 @@ func (x *ManyResponse) String() string {
 func (*ManyResponse) ProtoMessage() {}
 
 func (x *ManyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[8]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +2406,7 @@ func (x *ManyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManyResponse.ProtoReflect.Descriptor instead.
 func (*ManyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{8}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ManyResponse) GetResults() []*WriteResult {
@@ -1873,7 +2429,7 @@ type WriteResult struct {
 
 func (x *WriteResult) Reset() {
 	*x = WriteResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[9]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +2441,7 @@ func (x *WriteResult) String() string {
 func (*WriteResult) ProtoMessage() {}
 
 func (x *WriteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[9]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +2454,7 @@ func (x *WriteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResult.ProtoReflect.Descriptor instead.
 func (*WriteResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{9}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WriteResult) GetResult() isWriteResult_Result {
@@ -1960,7 +2516,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[10]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2528,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[10]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2541,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{10}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *HistoryRequest) GetPath() string {
@@ -2044,7 +2600,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[11]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2612,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[11]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2625,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{11}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HistoryResponse) GetEntries() []*Entry {
@@ -2107,7 +2663,7 @@ type KnownRequest struct {
 
 func (x *KnownRequest) Reset() {
 	*x = KnownRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[12]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2675,7 @@ func (x *KnownRequest) String() string {
 func (*KnownRequest) ProtoMessage() {}
 
 func (x *KnownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[12]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2688,7 @@ func (x *KnownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownRequest.ProtoReflect.Descriptor instead.
 func (*KnownRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{12}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KnownRequest) GetVersions() []*KnownRequest_Version {
@@ -2170,7 +2726,7 @@ type KnownResponse struct {
 
 func (x *KnownResponse) Reset() {
 	*x = KnownResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[13]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2738,7 @@ func (x *KnownResponse) String() string {
 func (*KnownResponse) ProtoMessage() {}
 
 func (x *KnownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[13]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2751,7 @@ func (x *KnownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownResponse.ProtoReflect.Descriptor instead.
 func (*KnownResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *KnownResponse) GetIncoming() []*KnownResponse_Incoming {
@@ -2251,7 +2807,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[14]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2819,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[14]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2832,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{14}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WaitRequest) GetPath() string {
@@ -2387,7 +2943,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[15]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2955,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[15]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2968,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{15}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WaitResponse) GetDone() bool {
@@ -2509,7 +3065,7 @@ type HostProgress struct {
 
 func (x *HostProgress) Reset() {
 	*x = HostProgress{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[16]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +3077,7 @@ func (x *HostProgress) String() string {
 func (*HostProgress) ProtoMessage() {}
 
 func (x *HostProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[16]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +3090,7 @@ func (x *HostProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostProgress.ProtoReflect.Descriptor instead.
 func (*HostProgress) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{16}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *HostProgress) GetName() string {
@@ -2681,7 +3237,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +3249,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[17]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +3262,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Reason) GetKind() string {
@@ -2810,7 +3366,7 @@ type FileUses struct {
 
 func (x *FileUses) Reset() {
 	*x = FileUses{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2822,7 +3378,7 @@ func (x *FileUses) String() string {
 func (*FileUses) ProtoMessage() {}
 
 func (x *FileUses) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[18]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2835,7 +3391,7 @@ func (x *FileUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUses.ProtoReflect.Descriptor instead.
 func (*FileUses) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FileUses) GetList() []*FileUse {
@@ -2868,7 +3424,7 @@ type FileUse struct {
 
 func (x *FileUse) Reset() {
 	*x = FileUse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2880,7 +3436,7 @@ func (x *FileUse) String() string {
 func (*FileUse) ProtoMessage() {}
 
 func (x *FileUse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[19]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2893,7 +3449,7 @@ func (x *FileUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUse.ProtoReflect.Descriptor instead.
 func (*FileUse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{19}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FileUse) GetPaths() []uint32 {
@@ -2967,7 +3523,7 @@ type MirrorActivity struct {
 
 func (x *MirrorActivity) Reset() {
 	*x = MirrorActivity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2979,7 +3535,7 @@ func (x *MirrorActivity) String() string {
 func (*MirrorActivity) ProtoMessage() {}
 
 func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[20]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2992,7 +3548,7 @@ func (x *MirrorActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorActivity.ProtoReflect.Descriptor instead.
 func (*MirrorActivity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{20}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MirrorActivity) GetDoing() MirrorActivity_Doing {
@@ -3062,7 +3618,7 @@ type RolloutRequest struct {
 
 func (x *RolloutRequest) Reset() {
 	*x = RolloutRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3074,7 +3630,7 @@ func (x *RolloutRequest) String() string {
 func (*RolloutRequest) ProtoMessage() {}
 
 func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[21]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3087,7 +3643,7 @@ func (x *RolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutRequest.ProtoReflect.Descriptor instead.
 func (*RolloutRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{21}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RolloutRequest) GetPath() string {
@@ -3133,7 +3689,7 @@ type RolloutResponse struct {
 
 func (x *RolloutResponse) Reset() {
 	*x = RolloutResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3701,7 @@ func (x *RolloutResponse) String() string {
 func (*RolloutResponse) ProtoMessage() {}
 
 func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[22]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3714,7 @@ func (x *RolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutResponse.ProtoReflect.Descriptor instead.
 func (*RolloutResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{22}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RolloutResponse) GetPaths() int64 {
@@ -3202,7 +3758,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3214,7 +3770,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[23]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3783,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{23}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RestoreRequest) GetPath() string {
@@ -3265,7 +3821,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3277,7 +3833,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[24]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3290,7 +3846,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{24}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClockRequest) GetPaths() []string {
@@ -3337,7 +3893,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3349,7 +3905,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[25]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3362,7 +3918,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{25}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClockResponse) GetHlc() string {
@@ -3428,7 +3984,7 @@ type PathMode struct {
 
 func (x *PathMode) Reset() {
 	*x = PathMode{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3996,7 @@ func (x *PathMode) String() string {
 func (*PathMode) ProtoMessage() {}
 
 func (x *PathMode) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[26]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +4009,7 @@ func (x *PathMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathMode.ProtoReflect.Descriptor instead.
 func (*PathMode) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{26}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PathMode) GetState() PathMode_State {
@@ -3513,7 +4069,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3525,7 +4081,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[27]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3538,7 +4094,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{27}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RelayRequest) GetWrite() []byte {
@@ -3578,7 +4134,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3590,7 +4146,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[28]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3603,7 +4159,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{28}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Condition) GetIfVersion() string {
@@ -3645,7 +4201,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +4213,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[29]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +4226,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{29}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetRequest) GetPath() string {
@@ -3696,7 +4252,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3708,7 +4264,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[30]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3721,7 +4277,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{30}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -3780,7 +4336,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +4348,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[31]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +4361,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{31}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListRequest) GetPrefix() string {
@@ -3955,7 +4511,7 @@ type Gaps struct {
 
 func (x *Gaps) Reset() {
 	*x = Gaps{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3967,7 +4523,7 @@ func (x *Gaps) String() string {
 func (*Gaps) ProtoMessage() {}
 
 func (x *Gaps) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[32]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3980,7 +4536,7 @@ func (x *Gaps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gaps.ProtoReflect.Descriptor instead.
 func (*Gaps) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{32}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Gaps) GetDenied() bool {
@@ -4059,7 +4615,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4071,7 +4627,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[33]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4084,7 +4640,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{33}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -4119,7 +4675,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4687,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[34]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4700,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{34}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CountRequest) GetPrefix() string {
@@ -4170,7 +4726,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4182,7 +4738,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[35]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4195,7 +4751,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{35}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CountResponse) GetCount() int64 {
@@ -4221,7 +4777,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4233,7 +4789,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[36]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4246,7 +4802,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{36}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WatchRequest) GetPrefixes() []string {
@@ -4287,7 +4843,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4299,7 +4855,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[37]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4312,7 +4868,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{37}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -4338,7 +4894,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4350,7 +4906,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[38]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4363,7 +4919,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{38}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Event) GetType() EventType {
@@ -4409,7 +4965,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4421,7 +4977,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[39]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4434,7 +4990,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{39}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
 }
 
 type StatusResponse struct {
@@ -4487,7 +5043,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +5055,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[40]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +5068,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{40}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -4735,7 +5291,7 @@ type OwnHistory struct {
 
 func (x *OwnHistory) Reset() {
 	*x = OwnHistory{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +5303,7 @@ func (x *OwnHistory) String() string {
 func (*OwnHistory) ProtoMessage() {}
 
 func (x *OwnHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[41]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +5316,7 @@ func (x *OwnHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnHistory.ProtoReflect.Descriptor instead.
 func (*OwnHistory) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{41}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *OwnHistory) GetBytes() int64 {
@@ -4801,7 +5357,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4813,7 +5369,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[42]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +5382,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{42}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CompactRequest) GetDryRun() bool {
@@ -4848,7 +5404,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4860,7 +5416,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[43]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4873,7 +5429,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{43}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CompactResponse) GetOwnHistory() *OwnHistory {
@@ -4900,7 +5456,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +5468,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[44]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +5481,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{44}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ProgressRequest) GetPeerId() string {
@@ -4950,7 +5506,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5518,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[45]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5531,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{45}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ProgressResponse) GetDoing() string {
@@ -5024,7 +5580,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5036,7 +5592,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[46]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5049,7 +5605,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{46}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Index) GetName() string {
@@ -5111,7 +5667,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5123,7 +5679,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[47]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5136,7 +5692,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{47}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Alarm) GetCode() string {
@@ -5233,7 +5789,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5245,7 +5801,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[48]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5258,7 +5814,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{48}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Peer) GetPeerId() string {
@@ -5421,7 +5977,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5433,7 +5989,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[49]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5446,7 +6002,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{49}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Mirror) GetPrefix() string {
@@ -5669,7 +6225,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5681,7 +6237,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[50]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5694,7 +6250,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{50}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Verdict) GetResult() Verdict_Result {
@@ -5770,7 +6326,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5782,7 +6338,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[51]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5795,7 +6351,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{51}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Trigger) GetPath() string {
@@ -5855,7 +6411,7 @@ type PeersRequest struct {
 
 func (x *PeersRequest) Reset() {
 	*x = PeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5867,7 +6423,7 @@ func (x *PeersRequest) String() string {
 func (*PeersRequest) ProtoMessage() {}
 
 func (x *PeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[52]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5880,7 +6436,7 @@ func (x *PeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersRequest.ProtoReflect.Descriptor instead.
 func (*PeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{52}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
 }
 
 type PeersResponse struct {
@@ -5893,7 +6449,7 @@ type PeersResponse struct {
 
 func (x *PeersResponse) Reset() {
 	*x = PeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5905,7 +6461,7 @@ func (x *PeersResponse) String() string {
 func (*PeersResponse) ProtoMessage() {}
 
 func (x *PeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[53]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5918,7 +6474,7 @@ func (x *PeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeersResponse.ProtoReflect.Descriptor instead.
 func (*PeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{53}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PeersResponse) GetPeers() []*Peer {
@@ -5943,7 +6499,7 @@ type PausePeersRequest struct {
 
 func (x *PausePeersRequest) Reset() {
 	*x = PausePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6511,7 @@ func (x *PausePeersRequest) String() string {
 func (*PausePeersRequest) ProtoMessage() {}
 
 func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[54]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6524,7 @@ func (x *PausePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersRequest.ProtoReflect.Descriptor instead.
 func (*PausePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{54}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
 }
 
 type PausePeersResponse struct {
@@ -5979,7 +6535,7 @@ type PausePeersResponse struct {
 
 func (x *PausePeersResponse) Reset() {
 	*x = PausePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +6547,7 @@ func (x *PausePeersResponse) String() string {
 func (*PausePeersResponse) ProtoMessage() {}
 
 func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[55]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +6560,7 @@ func (x *PausePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PausePeersResponse.ProtoReflect.Descriptor instead.
 func (*PausePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{55}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
 }
 
 type ResumePeersRequest struct {
@@ -6015,7 +6571,7 @@ type ResumePeersRequest struct {
 
 func (x *ResumePeersRequest) Reset() {
 	*x = ResumePeersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6027,7 +6583,7 @@ func (x *ResumePeersRequest) String() string {
 func (*ResumePeersRequest) ProtoMessage() {}
 
 func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[56]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6040,7 +6596,7 @@ func (x *ResumePeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersRequest.ProtoReflect.Descriptor instead.
 func (*ResumePeersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{56}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
 }
 
 type ResumePeersResponse struct {
@@ -6051,7 +6607,7 @@ type ResumePeersResponse struct {
 
 func (x *ResumePeersResponse) Reset() {
 	*x = ResumePeersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6063,7 +6619,7 @@ func (x *ResumePeersResponse) String() string {
 func (*ResumePeersResponse) ProtoMessage() {}
 
 func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[57]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6076,7 +6632,7 @@ func (x *ResumePeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePeersResponse.ProtoReflect.Descriptor instead.
 func (*ResumePeersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{57}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
 }
 
 type ResetMirrorRequest struct {
@@ -6091,7 +6647,7 @@ type ResetMirrorRequest struct {
 
 func (x *ResetMirrorRequest) Reset() {
 	*x = ResetMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6659,7 @@ func (x *ResetMirrorRequest) String() string {
 func (*ResetMirrorRequest) ProtoMessage() {}
 
 func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[58]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6672,7 @@ func (x *ResetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{58}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ResetMirrorRequest) GetName() string {
@@ -6148,7 +6704,7 @@ type ResetMirrorResponse struct {
 
 func (x *ResetMirrorResponse) Reset() {
 	*x = ResetMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6160,7 +6716,7 @@ func (x *ResetMirrorResponse) String() string {
 func (*ResetMirrorResponse) ProtoMessage() {}
 
 func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[59]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6173,7 +6729,7 @@ func (x *ResetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{59}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ResetMirrorResponse) GetDir() string {
@@ -6222,7 +6778,7 @@ type ConfirmMirrorRequest struct {
 
 func (x *ConfirmMirrorRequest) Reset() {
 	*x = ConfirmMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6234,7 +6790,7 @@ func (x *ConfirmMirrorRequest) String() string {
 func (*ConfirmMirrorRequest) ProtoMessage() {}
 
 func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[60]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6247,7 +6803,7 @@ func (x *ConfirmMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{60}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ConfirmMirrorRequest) GetName() string {
@@ -6294,7 +6850,7 @@ type MirrorHold struct {
 
 func (x *MirrorHold) Reset() {
 	*x = MirrorHold{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6306,7 +6862,7 @@ func (x *MirrorHold) String() string {
 func (*MirrorHold) ProtoMessage() {}
 
 func (x *MirrorHold) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[61]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6319,7 +6875,7 @@ func (x *MirrorHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHold.ProtoReflect.Descriptor instead.
 func (*MirrorHold) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{61}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *MirrorHold) GetKind() MirrorHold_Kind {
@@ -6374,7 +6930,7 @@ type ConfirmMirrorResponse struct {
 
 func (x *ConfirmMirrorResponse) Reset() {
 	*x = ConfirmMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6386,7 +6942,7 @@ func (x *ConfirmMirrorResponse) String() string {
 func (*ConfirmMirrorResponse) ProtoMessage() {}
 
 func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[62]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6399,7 +6955,7 @@ func (x *ConfirmMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{62}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ConfirmMirrorResponse) GetRemovals() int64 {
@@ -6466,7 +7022,7 @@ type IDRequest struct {
 
 func (x *IDRequest) Reset() {
 	*x = IDRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6478,7 +7034,7 @@ func (x *IDRequest) String() string {
 func (*IDRequest) ProtoMessage() {}
 
 func (x *IDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[63]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6491,7 +7047,7 @@ func (x *IDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRequest.ProtoReflect.Descriptor instead.
 func (*IDRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{63}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
 }
 
 type IDResponse struct {
@@ -6511,7 +7067,7 @@ type IDResponse struct {
 
 func (x *IDResponse) Reset() {
 	*x = IDResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6523,7 +7079,7 @@ func (x *IDResponse) String() string {
 func (*IDResponse) ProtoMessage() {}
 
 func (x *IDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[64]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6536,7 +7092,7 @@ func (x *IDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDResponse.ProtoReflect.Descriptor instead.
 func (*IDResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{64}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *IDResponse) GetName() string {
@@ -6586,7 +7142,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +7154,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[65]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +7167,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{65}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LeaveRequest) GetTimeout() *durationpb.Duration {
@@ -6648,7 +7204,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6660,7 +7216,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[66]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6673,7 +7229,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{66}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LeaveResponse) GetHandedOver() int64 {
@@ -6726,7 +7282,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6738,7 +7294,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[67]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6751,7 +7307,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{67}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
 }
 
 type ReloadResponse struct {
@@ -6770,7 +7326,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +7338,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[68]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +7351,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{68}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -6834,7 +7390,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6846,7 +7402,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[69]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6859,7 +7415,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{69}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
 }
 
 type ScrubResponse struct {
@@ -6870,7 +7426,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6882,7 +7438,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[70]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6895,7 +7451,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{70}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
 }
 
 type ResetClockRequest struct {
@@ -6906,7 +7462,7 @@ type ResetClockRequest struct {
 
 func (x *ResetClockRequest) Reset() {
 	*x = ResetClockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7474,7 @@ func (x *ResetClockRequest) String() string {
 func (*ResetClockRequest) ProtoMessage() {}
 
 func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[71]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7487,7 @@ func (x *ResetClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockRequest.ProtoReflect.Descriptor instead.
 func (*ResetClockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{71}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
 }
 
 type ResetClockResponse struct {
@@ -6952,7 +7508,7 @@ type ResetClockResponse struct {
 
 func (x *ResetClockResponse) Reset() {
 	*x = ResetClockResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6964,7 +7520,7 @@ func (x *ResetClockResponse) String() string {
 func (*ResetClockResponse) ProtoMessage() {}
 
 func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[72]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6977,7 +7533,7 @@ func (x *ResetClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetClockResponse.ProtoReflect.Descriptor instead.
 func (*ResetClockResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{72}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ResetClockResponse) GetBackS() float64 {
@@ -7018,7 +7574,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7030,7 +7586,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[73]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7043,7 +7599,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{73}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
 }
 
 type BackupResponse struct {
@@ -7075,7 +7631,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7087,7 +7643,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[74]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7100,7 +7656,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{74}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -7202,7 +7758,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7214,7 +7770,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[75]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7227,7 +7783,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{75}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ShowRequest) GetPaths() []string {
@@ -7278,7 +7834,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7290,7 +7846,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[76]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7303,7 +7859,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{76}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ShowResponse) GetSigned() []byte {
@@ -7391,7 +7947,7 @@ type Decisions struct {
 
 func (x *Decisions) Reset() {
 	*x = Decisions{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7403,7 +7959,7 @@ func (x *Decisions) String() string {
 func (*Decisions) ProtoMessage() {}
 
 func (x *Decisions) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[77]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7416,7 +7972,7 @@ func (x *Decisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decisions.ProtoReflect.Descriptor instead.
 func (*Decisions) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{77}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Decisions) GetIdentities() []*LiveIdentity {
@@ -7454,7 +8010,7 @@ type LiveIdentity struct {
 
 func (x *LiveIdentity) Reset() {
 	*x = LiveIdentity{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7466,7 +8022,7 @@ func (x *LiveIdentity) String() string {
 func (*LiveIdentity) ProtoMessage() {}
 
 func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[78]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7479,7 +8035,7 @@ func (x *LiveIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveIdentity.ProtoReflect.Descriptor instead.
 func (*LiveIdentity) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{78}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *LiveIdentity) GetPeerId() string {
@@ -7523,7 +8079,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7535,7 +8091,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[79]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7548,7 +8104,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{79}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PolicyRule) GetLine() int64 {
@@ -7597,7 +8153,7 @@ type Trust struct {
 
 func (x *Trust) Reset() {
 	*x = Trust{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7609,7 +8165,7 @@ func (x *Trust) String() string {
 func (*Trust) ProtoMessage() {}
 
 func (x *Trust) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[80]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7622,7 +8178,7 @@ func (x *Trust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trust.ProtoReflect.Descriptor instead.
 func (*Trust) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{80}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Trust) GetNetwork() string {
@@ -7670,7 +8226,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7682,7 +8238,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[81]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7695,7 +8251,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{81}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ApplyRequest) GetSigned() []byte {
@@ -7716,7 +8272,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +8284,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[82]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +8297,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{82}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ApplyResponse) GetSerial() uint64 {
@@ -7766,7 +8322,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7778,7 +8334,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[83]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7791,7 +8347,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{83}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
 }
 
 type LogResponse struct {
@@ -7805,7 +8361,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7817,7 +8373,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[84]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7830,7 +8386,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{84}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LogResponse) GetTexts() []*PolicyText {
@@ -7870,7 +8426,7 @@ type PolicyText struct {
 
 func (x *PolicyText) Reset() {
 	*x = PolicyText{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7882,7 +8438,7 @@ func (x *PolicyText) String() string {
 func (*PolicyText) ProtoMessage() {}
 
 func (x *PolicyText) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[85]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7895,7 +8451,7 @@ func (x *PolicyText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyText.ProtoReflect.Descriptor instead.
 func (*PolicyText) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{85}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PolicyText) GetSigned() []byte {
@@ -7981,7 +8537,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8549,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[86]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8562,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{86}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PreviewRequest) GetText() []byte {
@@ -8074,7 +8630,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8086,7 +8642,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[87]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8099,7 +8655,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{87}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PreviewResponse) GetChanges() []*PathChange {
@@ -8190,7 +8746,7 @@ type VoidedVersion struct {
 
 func (x *VoidedVersion) Reset() {
 	*x = VoidedVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8758,7 @@ func (x *VoidedVersion) String() string {
 func (*VoidedVersion) ProtoMessage() {}
 
 func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[88]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8771,7 @@ func (x *VoidedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoidedVersion.ProtoReflect.Descriptor instead.
 func (*VoidedVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{88}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *VoidedVersion) GetVersion() string {
@@ -8269,7 +8825,7 @@ type RightChange struct {
 
 func (x *RightChange) Reset() {
 	*x = RightChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8281,7 +8837,7 @@ func (x *RightChange) String() string {
 func (*RightChange) ProtoMessage() {}
 
 func (x *RightChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[89]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8294,7 +8850,7 @@ func (x *RightChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RightChange.ProtoReflect.Descriptor instead.
 func (*RightChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{89}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RightChange) GetSubject() string {
@@ -8344,7 +8900,7 @@ type ReadLoss struct {
 
 func (x *ReadLoss) Reset() {
 	*x = ReadLoss{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8356,7 +8912,7 @@ func (x *ReadLoss) String() string {
 func (*ReadLoss) ProtoMessage() {}
 
 func (x *ReadLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[90]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8369,7 +8925,7 @@ func (x *ReadLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLoss.ProtoReflect.Descriptor instead.
 func (*ReadLoss) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{90}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReadLoss) GetSubjects() []string {
@@ -8398,7 +8954,7 @@ type KeptVersion struct {
 
 func (x *KeptVersion) Reset() {
 	*x = KeptVersion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8410,7 +8966,7 @@ func (x *KeptVersion) String() string {
 func (*KeptVersion) ProtoMessage() {}
 
 func (x *KeptVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[91]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8423,7 +8979,7 @@ func (x *KeptVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptVersion.ProtoReflect.Descriptor instead.
 func (*KeptVersion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{91}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *KeptVersion) GetVersion() string {
@@ -8456,7 +9012,7 @@ type Stranded struct {
 
 func (x *Stranded) Reset() {
 	*x = Stranded{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8468,7 +9024,7 @@ func (x *Stranded) String() string {
 func (*Stranded) ProtoMessage() {}
 
 func (x *Stranded) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[92]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8481,7 +9037,7 @@ func (x *Stranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stranded.ProtoReflect.Descriptor instead.
 func (*Stranded) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{92}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Stranded) GetValues() int64 {
@@ -8525,7 +9081,7 @@ type LivePaths struct {
 
 func (x *LivePaths) Reset() {
 	*x = LivePaths{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8537,7 +9093,7 @@ func (x *LivePaths) String() string {
 func (*LivePaths) ProtoMessage() {}
 
 func (x *LivePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[93]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8550,7 +9106,7 @@ func (x *LivePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePaths.ProtoReflect.Descriptor instead.
 func (*LivePaths) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{93}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *LivePaths) GetPrefix() string {
@@ -8600,7 +9156,7 @@ type PathChange struct {
 
 func (x *PathChange) Reset() {
 	*x = PathChange{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8612,7 +9168,7 @@ func (x *PathChange) String() string {
 func (*PathChange) ProtoMessage() {}
 
 func (x *PathChange) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[94]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8625,7 +9181,7 @@ func (x *PathChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathChange.ProtoReflect.Descriptor instead.
 func (*PathChange) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{94}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PathChange) GetPath() string {
@@ -8705,7 +9261,7 @@ type Registration struct {
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8717,7 +9273,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[95]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8730,7 +9286,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{95}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Registration) GetName() string {
@@ -8798,7 +9354,7 @@ type RegistrationEntry struct {
 
 func (x *RegistrationEntry) Reset() {
 	*x = RegistrationEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8810,7 +9366,7 @@ func (x *RegistrationEntry) String() string {
 func (*RegistrationEntry) ProtoMessage() {}
 
 func (x *RegistrationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[96]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8823,7 +9379,7 @@ func (x *RegistrationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationEntry.ProtoReflect.Descriptor instead.
 func (*RegistrationEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{96}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RegistrationEntry) GetName() string {
@@ -8880,7 +9436,7 @@ type DeclareRequest struct {
 
 func (x *DeclareRequest) Reset() {
 	*x = DeclareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8892,7 +9448,7 @@ func (x *DeclareRequest) String() string {
 func (*DeclareRequest) ProtoMessage() {}
 
 func (x *DeclareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[97]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8905,7 +9461,7 @@ func (x *DeclareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareRequest.ProtoReflect.Descriptor instead.
 func (*DeclareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{97}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DeclareRequest) GetEntries() []*RegistrationEntry {
@@ -8931,7 +9487,7 @@ type RegistrationsResponse struct {
 
 func (x *RegistrationsResponse) Reset() {
 	*x = RegistrationsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8943,7 +9499,7 @@ func (x *RegistrationsResponse) String() string {
 func (*RegistrationsResponse) ProtoMessage() {}
 
 func (x *RegistrationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[98]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8956,7 +9512,7 @@ func (x *RegistrationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationsResponse.ProtoReflect.Descriptor instead.
 func (*RegistrationsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{98}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RegistrationsResponse) GetRegistrations() []*Registration {
@@ -8977,7 +9533,7 @@ type BeatRequest struct {
 
 func (x *BeatRequest) Reset() {
 	*x = BeatRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8989,7 +9545,7 @@ func (x *BeatRequest) String() string {
 func (*BeatRequest) ProtoMessage() {}
 
 func (x *BeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[99]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9002,7 +9558,7 @@ func (x *BeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatRequest.ProtoReflect.Descriptor instead.
 func (*BeatRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{99}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *BeatRequest) GetName() string {
@@ -9028,7 +9584,7 @@ type BeatResponse struct {
 
 func (x *BeatResponse) Reset() {
 	*x = BeatResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9040,7 +9596,7 @@ func (x *BeatResponse) String() string {
 func (*BeatResponse) ProtoMessage() {}
 
 func (x *BeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[100]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9053,7 +9609,7 @@ func (x *BeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatResponse.ProtoReflect.Descriptor instead.
 func (*BeatResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{100}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BeatResponse) GetRenewed() bool {
@@ -9074,7 +9630,7 @@ type AwaitResumeRequest struct {
 
 func (x *AwaitResumeRequest) Reset() {
 	*x = AwaitResumeRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9086,7 +9642,7 @@ func (x *AwaitResumeRequest) String() string {
 func (*AwaitResumeRequest) ProtoMessage() {}
 
 func (x *AwaitResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[101]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9099,7 +9655,7 @@ func (x *AwaitResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResumeRequest.ProtoReflect.Descriptor instead.
 func (*AwaitResumeRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{101}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AwaitResumeRequest) GetName() string {
@@ -9126,7 +9682,7 @@ type AwaitResumeResponse struct {
 
 func (x *AwaitResumeResponse) Reset() {
 	*x = AwaitResumeResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9138,7 +9694,7 @@ func (x *AwaitResumeResponse) String() string {
 func (*AwaitResumeResponse) ProtoMessage() {}
 
 func (x *AwaitResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[102]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9151,7 +9707,7 @@ func (x *AwaitResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitResumeResponse.ProtoReflect.Descriptor instead.
 func (*AwaitResumeResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{102}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AwaitResumeResponse) GetResumed() bool {
@@ -9173,7 +9729,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9185,7 +9741,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[103]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9198,7 +9754,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{103}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PauseRequest) GetNames() []string {
@@ -9225,7 +9781,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9237,7 +9793,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[104]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9250,7 +9806,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{104}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ResumeRequest) GetNames() []string {
@@ -9272,7 +9828,7 @@ type WrittenRequest struct {
 
 func (x *WrittenRequest) Reset() {
 	*x = WrittenRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9284,7 +9840,7 @@ func (x *WrittenRequest) String() string {
 func (*WrittenRequest) ProtoMessage() {}
 
 func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[105]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9297,7 +9853,7 @@ func (x *WrittenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenRequest.ProtoReflect.Descriptor instead.
 func (*WrittenRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{105}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *WrittenRequest) GetAuthor() string {
@@ -9323,7 +9879,7 @@ type WrittenResponse struct {
 
 func (x *WrittenResponse) Reset() {
 	*x = WrittenResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9335,7 +9891,7 @@ func (x *WrittenResponse) String() string {
 func (*WrittenResponse) ProtoMessage() {}
 
 func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[106]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9348,7 +9904,7 @@ func (x *WrittenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenResponse.ProtoReflect.Descriptor instead.
 func (*WrittenResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{106}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *WrittenResponse) GetEntries() []*WrittenEntry {
@@ -9370,7 +9926,7 @@ type WrittenEntry struct {
 
 func (x *WrittenEntry) Reset() {
 	*x = WrittenEntry{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9382,7 +9938,7 @@ func (x *WrittenEntry) String() string {
 func (*WrittenEntry) ProtoMessage() {}
 
 func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[107]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9395,7 +9951,7 @@ func (x *WrittenEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenEntry.ProtoReflect.Descriptor instead.
 func (*WrittenEntry) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{107}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *WrittenEntry) GetEntry() *Entry {
@@ -9426,7 +9982,7 @@ type ErrorInfo struct {
 
 func (x *ErrorInfo) Reset() {
 	*x = ErrorInfo{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9438,7 +9994,7 @@ func (x *ErrorInfo) String() string {
 func (*ErrorInfo) ProtoMessage() {}
 
 func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[108]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9451,7 +10007,7 @@ func (x *ErrorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorInfo.ProtoReflect.Descriptor instead.
 func (*ErrorInfo) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{108}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ErrorInfo) GetCode() string {
@@ -9486,7 +10042,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9498,7 +10054,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[109]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9511,7 +10067,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{109}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CompareRequest) GetPeerId() string {
@@ -9551,7 +10107,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9563,7 +10119,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[110]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9576,7 +10132,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{110}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CompareResponse) GetSameBlocks() bool {
@@ -9656,7 +10212,7 @@ type PathDifference struct {
 
 func (x *PathDifference) Reset() {
 	*x = PathDifference{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9668,7 +10224,7 @@ func (x *PathDifference) String() string {
 func (*PathDifference) ProtoMessage() {}
 
 func (x *PathDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[111]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9681,7 +10237,7 @@ func (x *PathDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDifference.ProtoReflect.Descriptor instead.
 func (*PathDifference) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{111}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PathDifference) GetPath() string {
@@ -9739,7 +10295,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9751,7 +10307,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[112]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9764,7 +10320,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{112}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *UploadRequest) GetPut() *PutRequest {
@@ -9819,7 +10375,7 @@ type UploadPermit struct {
 
 func (x *UploadPermit) Reset() {
 	*x = UploadPermit{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9831,7 +10387,7 @@ func (x *UploadPermit) String() string {
 func (*UploadPermit) ProtoMessage() {}
 
 func (x *UploadPermit) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[113]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9844,7 +10400,7 @@ func (x *UploadPermit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPermit.ProtoReflect.Descriptor instead.
 func (*UploadPermit) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{113}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *UploadPermit) GetAuthor() string {
@@ -9879,7 +10435,7 @@ type DownloadRequest struct {
 
 func (x *DownloadRequest) Reset() {
 	*x = DownloadRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9891,7 +10447,7 @@ func (x *DownloadRequest) String() string {
 func (*DownloadRequest) ProtoMessage() {}
 
 func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[114]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9904,7 +10460,7 @@ func (x *DownloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadRequest.ProtoReflect.Descriptor instead.
 func (*DownloadRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{114}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *DownloadRequest) GetPath() string {
@@ -9933,7 +10489,7 @@ type DownloadResponse struct {
 
 func (x *DownloadResponse) Reset() {
 	*x = DownloadResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9945,7 +10501,7 @@ func (x *DownloadResponse) String() string {
 func (*DownloadResponse) ProtoMessage() {}
 
 func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[115]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9958,7 +10514,7 @@ func (x *DownloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadResponse.ProtoReflect.Descriptor instead.
 func (*DownloadResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{115}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *DownloadResponse) GetEntry() *Entry {
@@ -9987,7 +10543,7 @@ type HostsRequest struct {
 
 func (x *HostsRequest) Reset() {
 	*x = HostsRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9999,7 +10555,7 @@ func (x *HostsRequest) String() string {
 func (*HostsRequest) ProtoMessage() {}
 
 func (x *HostsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[116]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10012,7 +10568,7 @@ func (x *HostsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsRequest.ProtoReflect.Descriptor instead.
 func (*HostsRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{116}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *HostsRequest) GetTimeout() *durationpb.Duration {
@@ -10038,7 +10594,7 @@ type HostsResponse struct {
 
 func (x *HostsResponse) Reset() {
 	*x = HostsResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10050,7 +10606,7 @@ func (x *HostsResponse) String() string {
 func (*HostsResponse) ProtoMessage() {}
 
 func (x *HostsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[117]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10063,7 +10619,7 @@ func (x *HostsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostsResponse.ProtoReflect.Descriptor instead.
 func (*HostsResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{117}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *HostsResponse) GetHosts() []*Host {
@@ -10103,7 +10659,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10115,7 +10671,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[118]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10128,7 +10684,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{118}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Host) GetName() string {
@@ -10289,7 +10845,7 @@ type HostReport struct {
 
 func (x *HostReport) Reset() {
 	*x = HostReport{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10301,7 +10857,7 @@ func (x *HostReport) String() string {
 func (*HostReport) ProtoMessage() {}
 
 func (x *HostReport) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[119]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10314,7 +10870,7 @@ func (x *HostReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReport.ProtoReflect.Descriptor instead.
 func (*HostReport) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{119}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *HostReport) GetReady() bool {
@@ -10548,7 +11104,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10560,7 +11116,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[120]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10573,7 +11129,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{120}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *LockWait) GetPrefix() string {
@@ -10614,7 +11170,7 @@ type StoppedMirror struct {
 
 func (x *StoppedMirror) Reset() {
 	*x = StoppedMirror{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10626,7 +11182,7 @@ func (x *StoppedMirror) String() string {
 func (*StoppedMirror) ProtoMessage() {}
 
 func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[121]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10639,7 +11195,7 @@ func (x *StoppedMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoppedMirror.ProtoReflect.Descriptor instead.
 func (*StoppedMirror) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{121}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *StoppedMirror) GetPrefix() string {
@@ -10694,7 +11250,7 @@ type HostQuestion struct {
 
 func (x *HostQuestion) Reset() {
 	*x = HostQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10706,7 +11262,7 @@ func (x *HostQuestion) String() string {
 func (*HostQuestion) ProtoMessage() {}
 
 func (x *HostQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[122]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10719,7 +11275,7 @@ func (x *HostQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostQuestion.ProtoReflect.Descriptor instead.
 func (*HostQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{122}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *HostQuestion) GetQuestion() isHostQuestion_Question {
@@ -10935,7 +11491,7 @@ type HostAnswer struct {
 
 func (x *HostAnswer) Reset() {
 	*x = HostAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10947,7 +11503,7 @@ func (x *HostAnswer) String() string {
 func (*HostAnswer) ProtoMessage() {}
 
 func (x *HostAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[123]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10960,7 +11516,7 @@ func (x *HostAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostAnswer.ProtoReflect.Descriptor instead.
 func (*HostAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{123}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *HostAnswer) GetAnswer() isHostAnswer_Answer {
@@ -11132,7 +11688,7 @@ type ChangeQuestion struct {
 
 func (x *ChangeQuestion) Reset() {
 	*x = ChangeQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11144,7 +11700,7 @@ func (x *ChangeQuestion) String() string {
 func (*ChangeQuestion) ProtoMessage() {}
 
 func (x *ChangeQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[124]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11157,7 +11713,7 @@ func (x *ChangeQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuestion.ProtoReflect.Descriptor instead.
 func (*ChangeQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{124}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ChangeQuestion) GetWaves() []string {
@@ -11229,7 +11785,7 @@ type WritesQuestion struct {
 
 func (x *WritesQuestion) Reset() {
 	*x = WritesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11241,7 +11797,7 @@ func (x *WritesQuestion) String() string {
 func (*WritesQuestion) ProtoMessage() {}
 
 func (x *WritesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[125]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11254,7 +11810,7 @@ func (x *WritesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritesQuestion.ProtoReflect.Descriptor instead.
 func (*WritesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{125}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *WritesQuestion) GetWaves() []string {
@@ -11316,7 +11872,7 @@ type WritesAnswer struct {
 
 func (x *WritesAnswer) Reset() {
 	*x = WritesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11328,7 +11884,7 @@ func (x *WritesAnswer) String() string {
 func (*WritesAnswer) ProtoMessage() {}
 
 func (x *WritesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[126]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11341,7 +11897,7 @@ func (x *WritesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritesAnswer.ProtoReflect.Descriptor instead.
 func (*WritesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{126}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *WritesAnswer) GetParts() *WaveAnswer {
@@ -11370,7 +11926,7 @@ type FillQuestion struct {
 
 func (x *FillQuestion) Reset() {
 	*x = FillQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11382,7 +11938,7 @@ func (x *FillQuestion) String() string {
 func (*FillQuestion) ProtoMessage() {}
 
 func (x *FillQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[127]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11395,7 +11951,7 @@ func (x *FillQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillQuestion.ProtoReflect.Descriptor instead.
 func (*FillQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{127}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *FillQuestion) GetWaves() []string {
@@ -11450,7 +12006,7 @@ type FillAnswer struct {
 
 func (x *FillAnswer) Reset() {
 	*x = FillAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11462,7 +12018,7 @@ func (x *FillAnswer) String() string {
 func (*FillAnswer) ProtoMessage() {}
 
 func (x *FillAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[128]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11475,7 +12031,7 @@ func (x *FillAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillAnswer.ProtoReflect.Descriptor instead.
 func (*FillAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{128}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FillAnswer) GetKind() FillAnswer_Kind {
@@ -11524,7 +12080,7 @@ type ActivityQuestion struct {
 
 func (x *ActivityQuestion) Reset() {
 	*x = ActivityQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11536,7 +12092,7 @@ func (x *ActivityQuestion) String() string {
 func (*ActivityQuestion) ProtoMessage() {}
 
 func (x *ActivityQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[129]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11549,7 +12105,7 @@ func (x *ActivityQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityQuestion.ProtoReflect.Descriptor instead.
 func (*ActivityQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{129}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ActivityQuestion) GetPaths() []string {
@@ -11570,7 +12126,7 @@ type ActivityAnswer struct {
 
 func (x *ActivityAnswer) Reset() {
 	*x = ActivityAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11582,7 +12138,7 @@ func (x *ActivityAnswer) String() string {
 func (*ActivityAnswer) ProtoMessage() {}
 
 func (x *ActivityAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[130]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11595,7 +12151,7 @@ func (x *ActivityAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityAnswer.ProtoReflect.Descriptor instead.
 func (*ActivityAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{130}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ActivityAnswer) GetReason() *Reason {
@@ -11623,7 +12179,7 @@ type UsesQuestion struct {
 
 func (x *UsesQuestion) Reset() {
 	*x = UsesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11635,7 +12191,7 @@ func (x *UsesQuestion) String() string {
 func (*UsesQuestion) ProtoMessage() {}
 
 func (x *UsesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[131]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11648,7 +12204,7 @@ func (x *UsesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsesQuestion.ProtoReflect.Descriptor instead.
 func (*UsesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{131}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *UsesQuestion) GetPaths() []string {
@@ -11671,7 +12227,7 @@ type ModesQuestion struct {
 
 func (x *ModesQuestion) Reset() {
 	*x = ModesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11683,7 +12239,7 @@ func (x *ModesQuestion) String() string {
 func (*ModesQuestion) ProtoMessage() {}
 
 func (x *ModesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[132]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11696,7 +12252,7 @@ func (x *ModesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModesQuestion.ProtoReflect.Descriptor instead.
 func (*ModesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{132}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ModesQuestion) GetPaths() []string {
@@ -11723,7 +12279,7 @@ type ModesAnswer struct {
 
 func (x *ModesAnswer) Reset() {
 	*x = ModesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11735,7 +12291,7 @@ func (x *ModesAnswer) String() string {
 func (*ModesAnswer) ProtoMessage() {}
 
 func (x *ModesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[133]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11748,7 +12304,7 @@ func (x *ModesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModesAnswer.ProtoReflect.Descriptor instead.
 func (*ModesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{133}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ModesAnswer) GetModes() []*PathMode {
@@ -11774,7 +12330,7 @@ type RefusalNotice struct {
 
 func (x *RefusalNotice) Reset() {
 	*x = RefusalNotice{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11786,7 +12342,7 @@ func (x *RefusalNotice) String() string {
 func (*RefusalNotice) ProtoMessage() {}
 
 func (x *RefusalNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[134]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11799,7 +12355,7 @@ func (x *RefusalNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusalNotice.ProtoReflect.Descriptor instead.
 func (*RefusalNotice) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{134}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *RefusalNotice) GetWaves() []string {
@@ -11840,7 +12396,7 @@ type NewsNotice struct {
 
 func (x *NewsNotice) Reset() {
 	*x = NewsNotice{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11852,7 +12408,7 @@ func (x *NewsNotice) String() string {
 func (*NewsNotice) ProtoMessage() {}
 
 func (x *NewsNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[135]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11865,7 +12421,7 @@ func (x *NewsNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewsNotice.ProtoReflect.Descriptor instead.
 func (*NewsNotice) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{135}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *NewsNotice) GetTopic() []byte {
@@ -11884,7 +12440,7 @@ type ShutdownNotice struct {
 
 func (x *ShutdownNotice) Reset() {
 	*x = ShutdownNotice{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11896,7 +12452,7 @@ func (x *ShutdownNotice) String() string {
 func (*ShutdownNotice) ProtoMessage() {}
 
 func (x *ShutdownNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[136]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11909,7 +12465,7 @@ func (x *ShutdownNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownNotice.ProtoReflect.Descriptor instead.
 func (*ShutdownNotice) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{136}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
 }
 
 // LeftNotice says that `syncagent leave` has succeeded on the sender, which repeats this until its agent ends.
@@ -11921,7 +12477,7 @@ type LeftNotice struct {
 
 func (x *LeftNotice) Reset() {
 	*x = LeftNotice{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11933,7 +12489,7 @@ func (x *LeftNotice) String() string {
 func (*LeftNotice) ProtoMessage() {}
 
 func (x *LeftNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[137]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11946,7 +12502,7 @@ func (x *LeftNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftNotice.ProtoReflect.Descriptor instead.
 func (*LeftNotice) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{137}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
 }
 
 // WaveQuestion is the form in which hosts of 0.10.0 send and read every HostQuestion. They answer with a HostReport.
@@ -12001,7 +12557,7 @@ type WaveQuestion struct {
 
 func (x *WaveQuestion) Reset() {
 	*x = WaveQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12013,7 +12569,7 @@ func (x *WaveQuestion) String() string {
 func (*WaveQuestion) ProtoMessage() {}
 
 func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[138]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12026,7 +12582,7 @@ func (x *WaveQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveQuestion.ProtoReflect.Descriptor instead.
 func (*WaveQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{138}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *WaveQuestion) GetWaves() []string {
@@ -12195,7 +12751,7 @@ type WaveFollower struct {
 
 func (x *WaveFollower) Reset() {
 	*x = WaveFollower{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12207,7 +12763,7 @@ func (x *WaveFollower) String() string {
 func (*WaveFollower) ProtoMessage() {}
 
 func (x *WaveFollower) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[139]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12220,7 +12776,7 @@ func (x *WaveFollower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveFollower.ProtoReflect.Descriptor instead.
 func (*WaveFollower) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{139}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *WaveFollower) GetHoldMs() int64 {
@@ -12275,7 +12831,7 @@ type WaveNews struct {
 
 func (x *WaveNews) Reset() {
 	*x = WaveNews{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12287,7 +12843,7 @@ func (x *WaveNews) String() string {
 func (*WaveNews) ProtoMessage() {}
 
 func (x *WaveNews) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[140]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12300,7 +12856,7 @@ func (x *WaveNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveNews.ProtoReflect.Descriptor instead.
 func (*WaveNews) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{140}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *WaveNews) GetVerdict() *WaveVerdict {
@@ -12353,7 +12909,7 @@ type WaveVerdict struct {
 
 func (x *WaveVerdict) Reset() {
 	*x = WaveVerdict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12365,7 +12921,7 @@ func (x *WaveVerdict) String() string {
 func (*WaveVerdict) ProtoMessage() {}
 
 func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[141]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12378,7 +12934,7 @@ func (x *WaveVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveVerdict.ProtoReflect.Descriptor instead.
 func (*WaveVerdict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{141}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *WaveVerdict) GetHeld() bool {
@@ -12450,7 +13006,7 @@ type WavePass struct {
 
 func (x *WavePass) Reset() {
 	*x = WavePass{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12462,7 +13018,7 @@ func (x *WavePass) String() string {
 func (*WavePass) ProtoMessage() {}
 
 func (x *WavePass) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[142]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12475,7 +13031,7 @@ func (x *WavePass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePass.ProtoReflect.Descriptor instead.
 func (*WavePass) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{142}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *WavePass) GetHost() []byte {
@@ -12506,7 +13062,7 @@ type WaveSignature struct {
 
 func (x *WaveSignature) Reset() {
 	*x = WaveSignature{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12518,7 +13074,7 @@ func (x *WaveSignature) String() string {
 func (*WaveSignature) ProtoMessage() {}
 
 func (x *WaveSignature) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[143]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12531,7 +13087,7 @@ func (x *WaveSignature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveSignature.ProtoReflect.Descriptor instead.
 func (*WaveSignature) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{143}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *WaveSignature) GetAtMs() int64 {
@@ -12566,7 +13122,7 @@ type ErasurePlanRequest struct {
 
 func (x *ErasurePlanRequest) Reset() {
 	*x = ErasurePlanRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12578,7 +13134,7 @@ func (x *ErasurePlanRequest) String() string {
 func (*ErasurePlanRequest) ProtoMessage() {}
 
 func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[144]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12591,7 +13147,7 @@ func (x *ErasurePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanRequest.ProtoReflect.Descriptor instead.
 func (*ErasurePlanRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{144}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ErasurePlanRequest) GetPath() string {
@@ -12620,7 +13176,7 @@ type ErasurePlanResponse struct {
 
 func (x *ErasurePlanResponse) Reset() {
 	*x = ErasurePlanResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12632,7 +13188,7 @@ func (x *ErasurePlanResponse) String() string {
 func (*ErasurePlanResponse) ProtoMessage() {}
 
 func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[145]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12645,7 +13201,7 @@ func (x *ErasurePlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasurePlanResponse.ProtoReflect.Descriptor instead.
 func (*ErasurePlanResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{145}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ErasurePlanResponse) GetPaths() []*PlannedErasure {
@@ -12689,7 +13245,7 @@ type PlannedErasure struct {
 
 func (x *PlannedErasure) Reset() {
 	*x = PlannedErasure{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12701,7 +13257,7 @@ func (x *PlannedErasure) String() string {
 func (*PlannedErasure) ProtoMessage() {}
 
 func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[146]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12714,7 +13270,7 @@ func (x *PlannedErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedErasure.ProtoReflect.Descriptor instead.
 func (*PlannedErasure) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{146}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *PlannedErasure) GetPath() string {
@@ -12797,7 +13353,7 @@ type PublishOrderRequest struct {
 
 func (x *PublishOrderRequest) Reset() {
 	*x = PublishOrderRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12809,7 +13365,7 @@ func (x *PublishOrderRequest) String() string {
 func (*PublishOrderRequest) ProtoMessage() {}
 
 func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[147]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12822,7 +13378,7 @@ func (x *PublishOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderRequest.ProtoReflect.Descriptor instead.
 func (*PublishOrderRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{147}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *PublishOrderRequest) GetWrite() []byte {
@@ -12840,7 +13396,7 @@ type PublishOrderResponse struct {
 
 func (x *PublishOrderResponse) Reset() {
 	*x = PublishOrderResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12852,7 +13408,7 @@ func (x *PublishOrderResponse) String() string {
 func (*PublishOrderResponse) ProtoMessage() {}
 
 func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[148]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12865,7 +13421,7 @@ func (x *PublishOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishOrderResponse.ProtoReflect.Descriptor instead.
 func (*PublishOrderResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{148}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
 }
 
 type OrdersRequest struct {
@@ -12876,7 +13432,7 @@ type OrdersRequest struct {
 
 func (x *OrdersRequest) Reset() {
 	*x = OrdersRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12888,7 +13444,7 @@ func (x *OrdersRequest) String() string {
 func (*OrdersRequest) ProtoMessage() {}
 
 func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[149]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12901,7 +13457,7 @@ func (x *OrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersRequest.ProtoReflect.Descriptor instead.
 func (*OrdersRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{149}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
 }
 
 // OrdersResponse is one order.
@@ -12921,7 +13477,7 @@ type OrdersResponse struct {
 
 func (x *OrdersResponse) Reset() {
 	*x = OrdersResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12933,7 +13489,7 @@ func (x *OrdersResponse) String() string {
 func (*OrdersResponse) ProtoMessage() {}
 
 func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[150]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12946,7 +13502,7 @@ func (x *OrdersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrdersResponse.ProtoReflect.Descriptor instead.
 func (*OrdersResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{150}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *OrdersResponse) GetAuthor() string {
@@ -12995,7 +13551,7 @@ type ConfirmErasureRequest struct {
 
 func (x *ConfirmErasureRequest) Reset() {
 	*x = ConfirmErasureRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13007,7 +13563,7 @@ func (x *ConfirmErasureRequest) String() string {
 func (*ConfirmErasureRequest) ProtoMessage() {}
 
 func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[151]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13020,7 +13576,7 @@ func (x *ConfirmErasureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{151}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ConfirmErasureRequest) GetQuestion() *ErasureQuestion {
@@ -13053,7 +13609,7 @@ type ConfirmErasureResponse struct {
 
 func (x *ConfirmErasureResponse) Reset() {
 	*x = ConfirmErasureResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13065,7 +13621,7 @@ func (x *ConfirmErasureResponse) String() string {
 func (*ConfirmErasureResponse) ProtoMessage() {}
 
 func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[152]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13078,7 +13634,7 @@ func (x *ConfirmErasureResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmErasureResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmErasureResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{152}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ConfirmErasureResponse) GetHosts() []*ErasureHost {
@@ -13122,7 +13678,7 @@ type ErasureHost struct {
 
 func (x *ErasureHost) Reset() {
 	*x = ErasureHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13134,7 +13690,7 @@ func (x *ErasureHost) String() string {
 func (*ErasureHost) ProtoMessage() {}
 
 func (x *ErasureHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[153]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13147,7 +13703,7 @@ func (x *ErasureHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureHost.ProtoReflect.Descriptor instead.
 func (*ErasureHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{153}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ErasureHost) GetName() string {
@@ -13191,7 +13747,7 @@ type ErasureReason struct {
 
 func (x *ErasureReason) Reset() {
 	*x = ErasureReason{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13203,7 +13759,7 @@ func (x *ErasureReason) String() string {
 func (*ErasureReason) ProtoMessage() {}
 
 func (x *ErasureReason) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[154]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13216,7 +13772,7 @@ func (x *ErasureReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureReason.ProtoReflect.Descriptor instead.
 func (*ErasureReason) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{154}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ErasureReason) GetCode() string {
@@ -13248,7 +13804,7 @@ type ErasureQuestion struct {
 
 func (x *ErasureQuestion) Reset() {
 	*x = ErasureQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13260,7 +13816,7 @@ func (x *ErasureQuestion) String() string {
 func (*ErasureQuestion) ProtoMessage() {}
 
 func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[155]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13273,7 +13829,7 @@ func (x *ErasureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureQuestion.ProtoReflect.Descriptor instead.
 func (*ErasureQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{155}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ErasureQuestion) GetItems() []byte {
@@ -13310,7 +13866,7 @@ type ErasureAnswer struct {
 
 func (x *ErasureAnswer) Reset() {
 	*x = ErasureAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13878,7 @@ func (x *ErasureAnswer) String() string {
 func (*ErasureAnswer) ProtoMessage() {}
 
 func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[156]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13891,7 @@ func (x *ErasureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ErasureAnswer) GetObstacles() []*ErasureAnswer_Obstacle {
@@ -13372,7 +13928,7 @@ type DeletesQuestion struct {
 
 func (x *DeletesQuestion) Reset() {
 	*x = DeletesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13384,7 +13940,7 @@ func (x *DeletesQuestion) String() string {
 func (*DeletesQuestion) ProtoMessage() {}
 
 func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[157]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13397,7 +13953,7 @@ func (x *DeletesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesQuestion.ProtoReflect.Descriptor instead.
 func (*DeletesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{157}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DeletesQuestion) GetFirst() string {
@@ -13427,7 +13983,7 @@ type DeletesAnswer struct {
 
 func (x *DeletesAnswer) Reset() {
 	*x = DeletesAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13439,7 +13995,7 @@ func (x *DeletesAnswer) String() string {
 func (*DeletesAnswer) ProtoMessage() {}
 
 func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[158]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13452,7 +14008,7 @@ func (x *DeletesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletesAnswer.ProtoReflect.Descriptor instead.
 func (*DeletesAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{158}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DeletesAnswer) GetDigest() []byte {
@@ -13512,7 +14068,7 @@ type WaveAnswer struct {
 
 func (x *WaveAnswer) Reset() {
 	*x = WaveAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13524,7 +14080,7 @@ func (x *WaveAnswer) String() string {
 func (*WaveAnswer) ProtoMessage() {}
 
 func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[159]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13537,7 +14093,7 @@ func (x *WaveAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveAnswer.ProtoReflect.Descriptor instead.
 func (*WaveAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{159}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *WaveAnswer) GetKind() WaveAnswer_Kind {
@@ -13698,7 +14254,7 @@ type WaveObstacle struct {
 
 func (x *WaveObstacle) Reset() {
 	*x = WaveObstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13710,7 +14266,7 @@ func (x *WaveObstacle) String() string {
 func (*WaveObstacle) ProtoMessage() {}
 
 func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[160]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13723,7 +14279,7 @@ func (x *WaveObstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaveObstacle.ProtoReflect.Descriptor instead.
 func (*WaveObstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{160}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *WaveObstacle) GetHost() []byte {
@@ -13834,7 +14390,7 @@ type ReportMirrorRequest struct {
 
 func (x *ReportMirrorRequest) Reset() {
 	*x = ReportMirrorRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13846,7 +14402,7 @@ func (x *ReportMirrorRequest) String() string {
 func (*ReportMirrorRequest) ProtoMessage() {}
 
 func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[161]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13859,7 +14415,7 @@ func (x *ReportMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReportMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ReportMirrorRequest) GetId() string {
@@ -14041,7 +14597,7 @@ type TrialStops struct {
 
 func (x *TrialStops) Reset() {
 	*x = TrialStops{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14053,7 +14609,7 @@ func (x *TrialStops) String() string {
 func (*TrialStops) ProtoMessage() {}
 
 func (x *TrialStops) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[162]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14066,7 +14622,7 @@ func (x *TrialStops) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrialStops.ProtoReflect.Descriptor instead.
 func (*TrialStops) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *TrialStops) GetServices() []*TrialStops_Service {
@@ -14088,7 +14644,7 @@ type HeldFiles struct {
 
 func (x *HeldFiles) Reset() {
 	*x = HeldFiles{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14100,7 +14656,7 @@ func (x *HeldFiles) String() string {
 func (*HeldFiles) ProtoMessage() {}
 
 func (x *HeldFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[163]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14113,7 +14669,7 @@ func (x *HeldFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles.ProtoReflect.Descriptor instead.
 func (*HeldFiles) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *HeldFiles) GetServices() []*HeldFiles_Service {
@@ -14176,7 +14732,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14188,7 +14744,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[164]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14201,7 +14757,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{164}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *MirrorState) GetJournal() string {
@@ -14348,7 +14904,7 @@ type WavePace struct {
 
 func (x *WavePace) Reset() {
 	*x = WavePace{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14360,7 +14916,7 @@ func (x *WavePace) String() string {
 func (*WavePace) ProtoMessage() {}
 
 func (x *WavePace) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[165]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14373,7 +14929,7 @@ func (x *WavePace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WavePace.ProtoReflect.Descriptor instead.
 func (*WavePace) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{165}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *WavePace) GetWaves() []string {
@@ -14402,7 +14958,7 @@ type MirrorFault struct {
 
 func (x *MirrorFault) Reset() {
 	*x = MirrorFault{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14414,7 +14970,7 @@ func (x *MirrorFault) String() string {
 func (*MirrorFault) ProtoMessage() {}
 
 func (x *MirrorFault) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[166]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14427,7 +14983,7 @@ func (x *MirrorFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFault.ProtoReflect.Descriptor instead.
 func (*MirrorFault) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{166}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *MirrorFault) GetCode() string {
@@ -14464,7 +15020,7 @@ type MirrorPreparation struct {
 
 func (x *MirrorPreparation) Reset() {
 	*x = MirrorPreparation{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14476,7 +15032,7 @@ func (x *MirrorPreparation) String() string {
 func (*MirrorPreparation) ProtoMessage() {}
 
 func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[167]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14489,7 +15045,7 @@ func (x *MirrorPreparation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPreparation.ProtoReflect.Descriptor instead.
 func (*MirrorPreparation) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *MirrorPreparation) GetFill() []string {
@@ -14542,7 +15098,7 @@ type PartsQuestion struct {
 
 func (x *PartsQuestion) Reset() {
 	*x = PartsQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14554,7 +15110,7 @@ func (x *PartsQuestion) String() string {
 func (*PartsQuestion) ProtoMessage() {}
 
 func (x *PartsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[168]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14567,7 +15123,7 @@ func (x *PartsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsQuestion.ProtoReflect.Descriptor instead.
 func (*PartsQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *PartsQuestion) GetJournal() string {
@@ -14605,7 +15161,7 @@ type PartsAnswer struct {
 
 func (x *PartsAnswer) Reset() {
 	*x = PartsAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14617,7 +15173,7 @@ func (x *PartsAnswer) String() string {
 func (*PartsAnswer) ProtoMessage() {}
 
 func (x *PartsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[169]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14630,7 +15186,7 @@ func (x *PartsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsAnswer.ProtoReflect.Descriptor instead.
 func (*PartsAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{169}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *PartsAnswer) GetPlaced() uint32 {
@@ -14675,7 +15231,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14687,7 +15243,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[170]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14700,7 +15256,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{170}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *LockRequest) GetPrefix() string {
@@ -14765,7 +15321,7 @@ type LockPurpose struct {
 
 func (x *LockPurpose) Reset() {
 	*x = LockPurpose{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14777,7 +15333,7 @@ func (x *LockPurpose) String() string {
 func (*LockPurpose) ProtoMessage() {}
 
 func (x *LockPurpose) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[171]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14790,7 +15346,7 @@ func (x *LockPurpose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockPurpose.ProtoReflect.Descriptor instead.
 func (*LockPurpose) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{171}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *LockPurpose) GetValues() []*WaitingValue {
@@ -14824,7 +15380,7 @@ type LockAnswer struct {
 
 func (x *LockAnswer) Reset() {
 	*x = LockAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14836,7 +15392,7 @@ func (x *LockAnswer) String() string {
 func (*LockAnswer) ProtoMessage() {}
 
 func (x *LockAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[172]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14849,7 +15405,7 @@ func (x *LockAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockAnswer.ProtoReflect.Descriptor instead.
 func (*LockAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{172}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *LockAnswer) GetGranted() bool {
@@ -14903,7 +15459,7 @@ type ConflictQuestion struct {
 
 func (x *ConflictQuestion) Reset() {
 	*x = ConflictQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14915,7 +15471,7 @@ func (x *ConflictQuestion) String() string {
 func (*ConflictQuestion) ProtoMessage() {}
 
 func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[173]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14928,7 +15484,7 @@ func (x *ConflictQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictQuestion.ProtoReflect.Descriptor instead.
 func (*ConflictQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{173}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ConflictQuestion) GetPrefix() string {
@@ -14976,7 +15532,7 @@ type ConflictAnswer struct {
 
 func (x *ConflictAnswer) Reset() {
 	*x = ConflictAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14988,7 +15544,7 @@ func (x *ConflictAnswer) String() string {
 func (*ConflictAnswer) ProtoMessage() {}
 
 func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[174]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15001,7 +15557,7 @@ func (x *ConflictAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConflictAnswer.ProtoReflect.Descriptor instead.
 func (*ConflictAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{174}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ConflictAnswer) GetOpen() []*Conflict {
@@ -15034,7 +15590,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15046,7 +15602,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[175]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15059,7 +15615,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{175}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Conflict) GetPath() string {
@@ -15135,7 +15691,7 @@ type ListedValue struct {
 
 func (x *ListedValue) Reset() {
 	*x = ListedValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15147,7 +15703,7 @@ func (x *ListedValue) String() string {
 func (*ListedValue) ProtoMessage() {}
 
 func (x *ListedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[176]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15160,7 +15716,7 @@ func (x *ListedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedValue.ProtoReflect.Descriptor instead.
 func (*ListedValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{176}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ListedValue) GetPath() string {
@@ -15216,7 +15772,7 @@ type WaitingValue struct {
 
 func (x *WaitingValue) Reset() {
 	*x = WaitingValue{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15228,7 +15784,7 @@ func (x *WaitingValue) String() string {
 func (*WaitingValue) ProtoMessage() {}
 
 func (x *WaitingValue) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[177]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15241,7 +15797,7 @@ func (x *WaitingValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingValue.ProtoReflect.Descriptor instead.
 func (*WaitingValue) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{177}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *WaitingValue) GetPath() string {
@@ -15300,7 +15856,7 @@ type MirrorTurn struct {
 
 func (x *MirrorTurn) Reset() {
 	*x = MirrorTurn{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15312,7 +15868,7 @@ func (x *MirrorTurn) String() string {
 func (*MirrorTurn) ProtoMessage() {}
 
 func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[178]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15325,7 +15881,7 @@ func (x *MirrorTurn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTurn.ProtoReflect.Descriptor instead.
 func (*MirrorTurn) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{178}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *MirrorTurn) GetTake() bool {
@@ -15413,7 +15969,7 @@ type ReportMirrorResponse struct {
 
 func (x *ReportMirrorResponse) Reset() {
 	*x = ReportMirrorResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15425,7 +15981,7 @@ func (x *ReportMirrorResponse) String() string {
 func (*ReportMirrorResponse) ProtoMessage() {}
 
 func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[179]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15438,7 +15994,7 @@ func (x *ReportMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReportMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{179}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ReportMirrorResponse) GetQuestions() []*MirrorQuestion {
@@ -15567,7 +16123,7 @@ type MirrorCommand struct {
 
 func (x *MirrorCommand) Reset() {
 	*x = MirrorCommand{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15579,7 +16135,7 @@ func (x *MirrorCommand) String() string {
 func (*MirrorCommand) ProtoMessage() {}
 
 func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[180]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15592,7 +16148,7 @@ func (x *MirrorCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCommand.ProtoReflect.Descriptor instead.
 func (*MirrorCommand) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{180}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *MirrorCommand) GetId() uint64 {
@@ -15658,7 +16214,7 @@ type MirrorCopiesQuestion struct {
 
 func (x *MirrorCopiesQuestion) Reset() {
 	*x = MirrorCopiesQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15670,7 +16226,7 @@ func (x *MirrorCopiesQuestion) String() string {
 func (*MirrorCopiesQuestion) ProtoMessage() {}
 
 func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[181]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15683,7 +16239,7 @@ func (x *MirrorCopiesQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopiesQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorCopiesQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{181}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *MirrorCopiesQuestion) GetNetwork() []byte {
@@ -15723,7 +16279,7 @@ type MirrorCopies struct {
 
 func (x *MirrorCopies) Reset() {
 	*x = MirrorCopies{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15735,7 +16291,7 @@ func (x *MirrorCopies) String() string {
 func (*MirrorCopies) ProtoMessage() {}
 
 func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[182]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15748,7 +16304,7 @@ func (x *MirrorCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCopies.ProtoReflect.Descriptor instead.
 func (*MirrorCopies) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{182}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *MirrorCopies) GetUses() []*WaitingValue {
@@ -15792,7 +16348,7 @@ type MirrorHolds struct {
 
 func (x *MirrorHolds) Reset() {
 	*x = MirrorHolds{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15804,7 +16360,7 @@ func (x *MirrorHolds) String() string {
 func (*MirrorHolds) ProtoMessage() {}
 
 func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[183]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15817,7 +16373,7 @@ func (x *MirrorHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorHolds.ProtoReflect.Descriptor instead.
 func (*MirrorHolds) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{183}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *MirrorHolds) GetHolds() []*MirrorHold {
@@ -15864,7 +16420,7 @@ type MirrorResult struct {
 
 func (x *MirrorResult) Reset() {
 	*x = MirrorResult{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15876,7 +16432,7 @@ func (x *MirrorResult) String() string {
 func (*MirrorResult) ProtoMessage() {}
 
 func (x *MirrorResult) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[184]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15889,7 +16445,7 @@ func (x *MirrorResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorResult.ProtoReflect.Descriptor instead.
 func (*MirrorResult) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{184}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *MirrorResult) GetId() uint64 {
@@ -15977,7 +16533,7 @@ type MirrorQuestion struct {
 
 func (x *MirrorQuestion) Reset() {
 	*x = MirrorQuestion{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15989,7 +16545,7 @@ func (x *MirrorQuestion) String() string {
 func (*MirrorQuestion) ProtoMessage() {}
 
 func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[185]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16002,7 +16558,7 @@ func (x *MirrorQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorQuestion.ProtoReflect.Descriptor instead.
 func (*MirrorQuestion) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{185}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *MirrorQuestion) GetPath() string {
@@ -16074,7 +16630,7 @@ type MirrorAnswer struct {
 
 func (x *MirrorAnswer) Reset() {
 	*x = MirrorAnswer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16086,7 +16642,7 @@ func (x *MirrorAnswer) String() string {
 func (*MirrorAnswer) ProtoMessage() {}
 
 func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[186]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16099,7 +16655,7 @@ func (x *MirrorAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorAnswer.ProtoReflect.Descriptor instead.
 func (*MirrorAnswer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{186}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *MirrorAnswer) GetPath() string {
@@ -16236,7 +16792,7 @@ type WaitingRequest struct {
 
 func (x *WaitingRequest) Reset() {
 	*x = WaitingRequest{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16248,7 +16804,7 @@ func (x *WaitingRequest) String() string {
 func (*WaitingRequest) ProtoMessage() {}
 
 func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[187]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16261,7 +16817,7 @@ func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
 func (*WaitingRequest) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{187}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{192}
 }
 
 type WaitingResponse struct {
@@ -16274,7 +16830,7 @@ type WaitingResponse struct {
 
 func (x *WaitingResponse) Reset() {
 	*x = WaitingResponse{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[188]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16286,7 +16842,7 @@ func (x *WaitingResponse) String() string {
 func (*WaitingResponse) ProtoMessage() {}
 
 func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[188]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16299,7 +16855,7 @@ func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
 func (*WaitingResponse) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{188}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *WaitingResponse) GetHosts() []*WaitingHost {
@@ -16324,7 +16880,7 @@ type WaitingHost struct {
 
 func (x *WaitingHost) Reset() {
 	*x = WaitingHost{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16336,7 +16892,7 @@ func (x *WaitingHost) String() string {
 func (*WaitingHost) ProtoMessage() {}
 
 func (x *WaitingHost) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[189]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16349,7 +16905,7 @@ func (x *WaitingHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitingHost.ProtoReflect.Descriptor instead.
 func (*WaitingHost) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{189}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *WaitingHost) GetPeerId() string {
@@ -16390,7 +16946,7 @@ type KnownRequest_Version struct {
 
 func (x *KnownRequest_Version) Reset() {
 	*x = KnownRequest_Version{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16402,7 +16958,7 @@ func (x *KnownRequest_Version) String() string {
 func (*KnownRequest_Version) ProtoMessage() {}
 
 func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[191]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16415,7 +16971,7 @@ func (x *KnownRequest_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownRequest_Version.ProtoReflect.Descriptor instead.
 func (*KnownRequest_Version) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{12, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *KnownRequest_Version) GetPath() string {
@@ -16449,7 +17005,7 @@ type KnownResponse_Incoming struct {
 
 func (x *KnownResponse_Incoming) Reset() {
 	*x = KnownResponse_Incoming{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[192]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16461,7 +17017,7 @@ func (x *KnownResponse_Incoming) String() string {
 func (*KnownResponse_Incoming) ProtoMessage() {}
 
 func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[192]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16474,7 +17030,7 @@ func (x *KnownResponse_Incoming) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownResponse_Incoming.ProtoReflect.Descriptor instead.
 func (*KnownResponse_Incoming) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *KnownResponse_Incoming) GetPath() string {
@@ -16556,7 +17112,7 @@ type KnownResponse_Answer struct {
 
 func (x *KnownResponse_Answer) Reset() {
 	*x = KnownResponse_Answer{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16568,7 +17124,7 @@ func (x *KnownResponse_Answer) String() string {
 func (*KnownResponse_Answer) ProtoMessage() {}
 
 func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[193]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16581,7 +17137,7 @@ func (x *KnownResponse_Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownResponse_Answer.ProtoReflect.Descriptor instead.
 func (*KnownResponse_Answer) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{13, 1}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *KnownResponse_Answer) GetKnown() bool {
@@ -16715,7 +17271,7 @@ type ErasureAnswer_Obstacle struct {
 
 func (x *ErasureAnswer_Obstacle) Reset() {
 	*x = ErasureAnswer_Obstacle{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16727,7 +17283,7 @@ func (x *ErasureAnswer_Obstacle) String() string {
 func (*ErasureAnswer_Obstacle) ProtoMessage() {}
 
 func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[197]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16740,7 +17296,7 @@ func (x *ErasureAnswer_Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureAnswer_Obstacle.ProtoReflect.Descriptor instead.
 func (*ErasureAnswer_Obstacle) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{156, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{161, 0}
 }
 
 func (x *ErasureAnswer_Obstacle) GetCode() string {
@@ -16775,7 +17331,7 @@ type TrialStops_Service struct {
 
 func (x *TrialStops_Service) Reset() {
 	*x = TrialStops_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[198]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16787,7 +17343,7 @@ func (x *TrialStops_Service) String() string {
 func (*TrialStops_Service) ProtoMessage() {}
 
 func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[198]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16800,7 +17356,7 @@ func (x *TrialStops_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrialStops_Service.ProtoReflect.Descriptor instead.
 func (*TrialStops_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{162, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{167, 0}
 }
 
 func (x *TrialStops_Service) GetName() string {
@@ -16831,7 +17387,7 @@ type HeldFiles_Service struct {
 
 func (x *HeldFiles_Service) Reset() {
 	*x = HeldFiles_Service{}
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[199]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16843,7 +17399,7 @@ func (x *HeldFiles_Service) String() string {
 func (*HeldFiles_Service) ProtoMessage() {}
 
 func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_api_v1_syncagent_proto_msgTypes[199]
+	mi := &file_agent_api_v1_syncagent_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16856,7 +17412,7 @@ func (x *HeldFiles_Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFiles_Service.ProtoReflect.Descriptor instead.
 func (*HeldFiles_Service) Descriptor() ([]byte, []int) {
-	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{163, 0}
+	return file_agent_api_v1_syncagent_proto_rawDescGZIP(), []int{168, 0}
 }
 
 func (x *HeldFiles_Service) GetDir() string {
@@ -16921,7 +17477,60 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\n" +
 	"\x06POLICY\x10\x02\x12\v\n" +
 	"\aCONTROL\x10\x03\x12\f\n" +
-	"\bREAD_ALL\x10\x04\"\xe5\x04\n" +
+	"\bREAD_ALL\x10\x04\"\xac\x01\n" +
+	"\x0eChangesRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12\x10\n" +
+	"\x03own\x18\x04 \x01(\bR\x03own\x12\x18\n" +
+	"\aresults\x18\x05 \x01(\bR\aresults\x12\x0e\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\x81\x02\n" +
+	"\x0fChangesResponse\x122\n" +
+	"\x06change\x18\x01 \x01(\v2\x1a.syncagent.v1.LoggedChangeR\x06change\x12.\n" +
+	"\x05paths\x18\x02 \x03(\v2\x18.syncagent.v1.LoggedPathR\x05paths\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x16\n" +
+	"\x06denied\x18\x04 \x01(\bR\x06denied\x12=\n" +
+	"\fhistory_ends\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vhistoryEnds\x12\x1f\n" +
+	"\vnot_arrived\x18\x06 \x01(\bR\n" +
+	"notArrived\"\xa0\x04\n" +
+	"\fLoggedChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\x12\x14\n" +
+	"\x05alias\x18\x04 \x01(\tR\x05alias\x12\x16\n" +
+	"\x06writes\x18\x05 \x03(\tR\x06writes\x12\x16\n" +
+	"\x06values\x18\x06 \x01(\x03R\x06values\x12\x14\n" +
+	"\x05paths\x18\a \x03(\tR\x05paths\x12\x1a\n" +
+	"\bservices\x18\b \x01(\bR\bservices\x12\x1a\n" +
+	"\bpolicies\x18\t \x03(\tR\bpolicies\x12\x10\n" +
+	"\x03own\x18\n" +
+	" \x01(\bR\x03own\x12\x16\n" +
+	"\x06deploy\x18\v \x01(\tR\x06deploy\x12\x16\n" +
+	"\x06commit\x18\f \x01(\tR\x06commit\x12\x16\n" +
+	"\x06edited\x18\r \x01(\bR\x06edited\x12\x18\n" +
+	"\amessage\x18\x0e \x01(\tR\amessage\x12\x16\n" +
+	"\x06undoes\x18\x0f \x01(\tR\x06undoes\x12\x12\n" +
+	"\x04redo\x18\x10 \x01(\bR\x04redo\x12\x16\n" +
+	"\x06denied\x18\x11 \x01(\bR\x06denied\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x12 \x01(\bR\n" +
+	"incomplete\x12\x18\n" +
+	"\acurrent\x18\x13 \x01(\bR\acurrent\x122\n" +
+	"\x06result\x18\x14 \x01(\v2\x1a.syncagent.v1.ChangeResultR\x06result\"W\n" +
+	"\fChangeResult\x12\x14\n" +
+	"\x05hosts\x18\x01 \x01(\x05R\x05hosts\x12\x12\n" +
+	"\x04live\x18\x02 \x01(\x05R\x04live\x12\x1d\n" +
+	"\n" +
+	"refused_by\x18\x03 \x03(\tR\trefusedBy\"\x8e\x02\n" +
+	"\n" +
+	"LoggedPath\x12)\n" +
+	"\x05after\x18\x01 \x01(\v2\x13.syncagent.v1.EntryR\x05after\x12+\n" +
+	"\x06before\x18\x02 \x01(\v2\x13.syncagent.v1.EntryR\x06before\x12)\n" +
+	"\x05later\x18\x03 \x03(\v2\x13.syncagent.v1.EntryR\x05later\x12\x1b\n" +
+	"\tis_before\x18\x04 \x01(\bR\bisBefore\x12\x19\n" +
+	"\bis_after\x18\x05 \x01(\bR\aisAfter\x12!\n" +
+	"\fsame_content\x18\x06 \x01(\bR\vsameContent\x12\"\n" +
+	"\rbefore_is_own\x18\a \x01(\bR\vbeforeIsOwn\"\xe5\x04\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x10\n" +
@@ -18417,7 +19026,9 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x04Plan\x12 .syncagent.v1.ErasurePlanRequest\x1a!.syncagent.v1.ErasurePlanResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x010\x01\x12Z\n" +
 	"\aPublish\x12!.syncagent.v1.PublishOrderRequest\x1a\".syncagent.v1.PublishOrderResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x01\x12O\n" +
 	"\x06Orders\x12\x1b.syncagent.v1.OrdersRequest\x1a\x1c.syncagent.v1.OrdersResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x010\x01\x12^\n" +
-	"\aConfirm\x12#.syncagent.v1.ConfirmErasureRequest\x1a$.syncagent.v1.ConfirmErasureResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x01:H\n" +
+	"\aConfirm\x12#.syncagent.v1.ConfirmErasureRequest\x1a$.syncagent.v1.ConfirmErasureResponse\"\b\xa2\xbb\x18\x04\b\x02\x10\x012Y\n" +
+	"\aChanges\x12N\n" +
+	"\x03Log\x12\x1c.syncagent.v1.ChangesRequest\x1a\x1d.syncagent.v1.ChangesResponse\"\b\xa2\xbb\x18\x04\b\x01\x10\x010\x01:H\n" +
 	"\x04rule\x12\x1e.google.protobuf.MethodOptions\x18\xb4\x87\x03 \x01(\v2\x12.syncagent.v1.RuleR\x04ruleB\x1eZ\x1csyncagent/agent/api/v1;apiv1b\x06proto3"
 
 var (
@@ -18433,7 +19044,7 @@ func file_agent_api_v1_syncagent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_api_v1_syncagent_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
+var file_agent_api_v1_syncagent_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
 var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(Stage)(0),                         // 0: syncagent.v1.Stage
 	(Check)(0),                         // 1: syncagent.v1.Check
@@ -18453,543 +19064,559 @@ var file_agent_api_v1_syncagent_proto_goTypes = []any{
 	(WaveAnswer_Kind)(0),               // 15: syncagent.v1.WaveAnswer.Kind
 	(LockRequest_Need)(0),              // 16: syncagent.v1.LockRequest.Need
 	(*Rule)(nil),                       // 17: syncagent.v1.Rule
-	(*Entry)(nil),                      // 18: syncagent.v1.Entry
-	(*PutRequest)(nil),                 // 19: syncagent.v1.PutRequest
-	(*DeleteRequest)(nil),              // 20: syncagent.v1.DeleteRequest
-	(*Op)(nil),                         // 21: syncagent.v1.Op
-	(*BatchRequest)(nil),               // 22: syncagent.v1.BatchRequest
-	(*WriteResponse)(nil),              // 23: syncagent.v1.WriteResponse
-	(*ManyRequest)(nil),                // 24: syncagent.v1.ManyRequest
-	(*ManyResponse)(nil),               // 25: syncagent.v1.ManyResponse
-	(*WriteResult)(nil),                // 26: syncagent.v1.WriteResult
-	(*HistoryRequest)(nil),             // 27: syncagent.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 28: syncagent.v1.HistoryResponse
-	(*KnownRequest)(nil),               // 29: syncagent.v1.KnownRequest
-	(*KnownResponse)(nil),              // 30: syncagent.v1.KnownResponse
-	(*WaitRequest)(nil),                // 31: syncagent.v1.WaitRequest
-	(*WaitResponse)(nil),               // 32: syncagent.v1.WaitResponse
-	(*HostProgress)(nil),               // 33: syncagent.v1.HostProgress
-	(*Reason)(nil),                     // 34: syncagent.v1.Reason
-	(*FileUses)(nil),                   // 35: syncagent.v1.FileUses
-	(*FileUse)(nil),                    // 36: syncagent.v1.FileUse
-	(*MirrorActivity)(nil),             // 37: syncagent.v1.MirrorActivity
-	(*RolloutRequest)(nil),             // 38: syncagent.v1.RolloutRequest
-	(*RolloutResponse)(nil),            // 39: syncagent.v1.RolloutResponse
-	(*RestoreRequest)(nil),             // 40: syncagent.v1.RestoreRequest
-	(*ClockRequest)(nil),               // 41: syncagent.v1.ClockRequest
-	(*ClockResponse)(nil),              // 42: syncagent.v1.ClockResponse
-	(*PathMode)(nil),                   // 43: syncagent.v1.PathMode
-	(*RelayRequest)(nil),               // 44: syncagent.v1.RelayRequest
-	(*Condition)(nil),                  // 45: syncagent.v1.Condition
-	(*GetRequest)(nil),                 // 46: syncagent.v1.GetRequest
-	(*GetResponse)(nil),                // 47: syncagent.v1.GetResponse
-	(*ListRequest)(nil),                // 48: syncagent.v1.ListRequest
-	(*Gaps)(nil),                       // 49: syncagent.v1.Gaps
-	(*ListResponse)(nil),               // 50: syncagent.v1.ListResponse
-	(*CountRequest)(nil),               // 51: syncagent.v1.CountRequest
-	(*CountResponse)(nil),              // 52: syncagent.v1.CountResponse
-	(*WatchRequest)(nil),               // 53: syncagent.v1.WatchRequest
-	(*WatchResponse)(nil),              // 54: syncagent.v1.WatchResponse
-	(*Event)(nil),                      // 55: syncagent.v1.Event
-	(*StatusRequest)(nil),              // 56: syncagent.v1.StatusRequest
-	(*StatusResponse)(nil),             // 57: syncagent.v1.StatusResponse
-	(*OwnHistory)(nil),                 // 58: syncagent.v1.OwnHistory
-	(*CompactRequest)(nil),             // 59: syncagent.v1.CompactRequest
-	(*CompactResponse)(nil),            // 60: syncagent.v1.CompactResponse
-	(*ProgressRequest)(nil),            // 61: syncagent.v1.ProgressRequest
-	(*ProgressResponse)(nil),           // 62: syncagent.v1.ProgressResponse
-	(*Index)(nil),                      // 63: syncagent.v1.Index
-	(*Alarm)(nil),                      // 64: syncagent.v1.Alarm
-	(*Peer)(nil),                       // 65: syncagent.v1.Peer
-	(*Mirror)(nil),                     // 66: syncagent.v1.Mirror
-	(*Verdict)(nil),                    // 67: syncagent.v1.Verdict
-	(*Trigger)(nil),                    // 68: syncagent.v1.Trigger
-	(*PeersRequest)(nil),               // 69: syncagent.v1.PeersRequest
-	(*PeersResponse)(nil),              // 70: syncagent.v1.PeersResponse
-	(*PausePeersRequest)(nil),          // 71: syncagent.v1.PausePeersRequest
-	(*PausePeersResponse)(nil),         // 72: syncagent.v1.PausePeersResponse
-	(*ResumePeersRequest)(nil),         // 73: syncagent.v1.ResumePeersRequest
-	(*ResumePeersResponse)(nil),        // 74: syncagent.v1.ResumePeersResponse
-	(*ResetMirrorRequest)(nil),         // 75: syncagent.v1.ResetMirrorRequest
-	(*ResetMirrorResponse)(nil),        // 76: syncagent.v1.ResetMirrorResponse
-	(*ConfirmMirrorRequest)(nil),       // 77: syncagent.v1.ConfirmMirrorRequest
-	(*MirrorHold)(nil),                 // 78: syncagent.v1.MirrorHold
-	(*ConfirmMirrorResponse)(nil),      // 79: syncagent.v1.ConfirmMirrorResponse
-	(*IDRequest)(nil),                  // 80: syncagent.v1.IDRequest
-	(*IDResponse)(nil),                 // 81: syncagent.v1.IDResponse
-	(*LeaveRequest)(nil),               // 82: syncagent.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 83: syncagent.v1.LeaveResponse
-	(*ReloadRequest)(nil),              // 84: syncagent.v1.ReloadRequest
-	(*ReloadResponse)(nil),             // 85: syncagent.v1.ReloadResponse
-	(*ScrubRequest)(nil),               // 86: syncagent.v1.ScrubRequest
-	(*ScrubResponse)(nil),              // 87: syncagent.v1.ScrubResponse
-	(*ResetClockRequest)(nil),          // 88: syncagent.v1.ResetClockRequest
-	(*ResetClockResponse)(nil),         // 89: syncagent.v1.ResetClockResponse
-	(*BackupRequest)(nil),              // 90: syncagent.v1.BackupRequest
-	(*BackupResponse)(nil),             // 91: syncagent.v1.BackupResponse
-	(*ShowRequest)(nil),                // 92: syncagent.v1.ShowRequest
-	(*ShowResponse)(nil),               // 93: syncagent.v1.ShowResponse
-	(*Decisions)(nil),                  // 94: syncagent.v1.Decisions
-	(*LiveIdentity)(nil),               // 95: syncagent.v1.LiveIdentity
-	(*PolicyRule)(nil),                 // 96: syncagent.v1.PolicyRule
-	(*Trust)(nil),                      // 97: syncagent.v1.Trust
-	(*ApplyRequest)(nil),               // 98: syncagent.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 99: syncagent.v1.ApplyResponse
-	(*LogRequest)(nil),                 // 100: syncagent.v1.LogRequest
-	(*LogResponse)(nil),                // 101: syncagent.v1.LogResponse
-	(*PolicyText)(nil),                 // 102: syncagent.v1.PolicyText
-	(*PreviewRequest)(nil),             // 103: syncagent.v1.PreviewRequest
-	(*PreviewResponse)(nil),            // 104: syncagent.v1.PreviewResponse
-	(*VoidedVersion)(nil),              // 105: syncagent.v1.VoidedVersion
-	(*RightChange)(nil),                // 106: syncagent.v1.RightChange
-	(*ReadLoss)(nil),                   // 107: syncagent.v1.ReadLoss
-	(*KeptVersion)(nil),                // 108: syncagent.v1.KeptVersion
-	(*Stranded)(nil),                   // 109: syncagent.v1.Stranded
-	(*LivePaths)(nil),                  // 110: syncagent.v1.LivePaths
-	(*PathChange)(nil),                 // 111: syncagent.v1.PathChange
-	(*Registration)(nil),               // 112: syncagent.v1.Registration
-	(*RegistrationEntry)(nil),          // 113: syncagent.v1.RegistrationEntry
-	(*DeclareRequest)(nil),             // 114: syncagent.v1.DeclareRequest
-	(*RegistrationsResponse)(nil),      // 115: syncagent.v1.RegistrationsResponse
-	(*BeatRequest)(nil),                // 116: syncagent.v1.BeatRequest
-	(*BeatResponse)(nil),               // 117: syncagent.v1.BeatResponse
-	(*AwaitResumeRequest)(nil),         // 118: syncagent.v1.AwaitResumeRequest
-	(*AwaitResumeResponse)(nil),        // 119: syncagent.v1.AwaitResumeResponse
-	(*PauseRequest)(nil),               // 120: syncagent.v1.PauseRequest
-	(*ResumeRequest)(nil),              // 121: syncagent.v1.ResumeRequest
-	(*WrittenRequest)(nil),             // 122: syncagent.v1.WrittenRequest
-	(*WrittenResponse)(nil),            // 123: syncagent.v1.WrittenResponse
-	(*WrittenEntry)(nil),               // 124: syncagent.v1.WrittenEntry
-	(*ErrorInfo)(nil),                  // 125: syncagent.v1.ErrorInfo
-	(*CompareRequest)(nil),             // 126: syncagent.v1.CompareRequest
-	(*CompareResponse)(nil),            // 127: syncagent.v1.CompareResponse
-	(*PathDifference)(nil),             // 128: syncagent.v1.PathDifference
-	(*UploadRequest)(nil),              // 129: syncagent.v1.UploadRequest
-	(*UploadPermit)(nil),               // 130: syncagent.v1.UploadPermit
-	(*DownloadRequest)(nil),            // 131: syncagent.v1.DownloadRequest
-	(*DownloadResponse)(nil),           // 132: syncagent.v1.DownloadResponse
-	(*HostsRequest)(nil),               // 133: syncagent.v1.HostsRequest
-	(*HostsResponse)(nil),              // 134: syncagent.v1.HostsResponse
-	(*Host)(nil),                       // 135: syncagent.v1.Host
-	(*HostReport)(nil),                 // 136: syncagent.v1.HostReport
-	(*LockWait)(nil),                   // 137: syncagent.v1.LockWait
-	(*StoppedMirror)(nil),              // 138: syncagent.v1.StoppedMirror
-	(*HostQuestion)(nil),               // 139: syncagent.v1.HostQuestion
-	(*HostAnswer)(nil),                 // 140: syncagent.v1.HostAnswer
-	(*ChangeQuestion)(nil),             // 141: syncagent.v1.ChangeQuestion
-	(*WritesQuestion)(nil),             // 142: syncagent.v1.WritesQuestion
-	(*WritesAnswer)(nil),               // 143: syncagent.v1.WritesAnswer
-	(*FillQuestion)(nil),               // 144: syncagent.v1.FillQuestion
-	(*FillAnswer)(nil),                 // 145: syncagent.v1.FillAnswer
-	(*ActivityQuestion)(nil),           // 146: syncagent.v1.ActivityQuestion
-	(*ActivityAnswer)(nil),             // 147: syncagent.v1.ActivityAnswer
-	(*UsesQuestion)(nil),               // 148: syncagent.v1.UsesQuestion
-	(*ModesQuestion)(nil),              // 149: syncagent.v1.ModesQuestion
-	(*ModesAnswer)(nil),                // 150: syncagent.v1.ModesAnswer
-	(*RefusalNotice)(nil),              // 151: syncagent.v1.RefusalNotice
-	(*NewsNotice)(nil),                 // 152: syncagent.v1.NewsNotice
-	(*ShutdownNotice)(nil),             // 153: syncagent.v1.ShutdownNotice
-	(*LeftNotice)(nil),                 // 154: syncagent.v1.LeftNotice
-	(*WaveQuestion)(nil),               // 155: syncagent.v1.WaveQuestion
-	(*WaveFollower)(nil),               // 156: syncagent.v1.WaveFollower
-	(*WaveNews)(nil),                   // 157: syncagent.v1.WaveNews
-	(*WaveVerdict)(nil),                // 158: syncagent.v1.WaveVerdict
-	(*WavePass)(nil),                   // 159: syncagent.v1.WavePass
-	(*WaveSignature)(nil),              // 160: syncagent.v1.WaveSignature
-	(*ErasurePlanRequest)(nil),         // 161: syncagent.v1.ErasurePlanRequest
-	(*ErasurePlanResponse)(nil),        // 162: syncagent.v1.ErasurePlanResponse
-	(*PlannedErasure)(nil),             // 163: syncagent.v1.PlannedErasure
-	(*PublishOrderRequest)(nil),        // 164: syncagent.v1.PublishOrderRequest
-	(*PublishOrderResponse)(nil),       // 165: syncagent.v1.PublishOrderResponse
-	(*OrdersRequest)(nil),              // 166: syncagent.v1.OrdersRequest
-	(*OrdersResponse)(nil),             // 167: syncagent.v1.OrdersResponse
-	(*ConfirmErasureRequest)(nil),      // 168: syncagent.v1.ConfirmErasureRequest
-	(*ConfirmErasureResponse)(nil),     // 169: syncagent.v1.ConfirmErasureResponse
-	(*ErasureHost)(nil),                // 170: syncagent.v1.ErasureHost
-	(*ErasureReason)(nil),              // 171: syncagent.v1.ErasureReason
-	(*ErasureQuestion)(nil),            // 172: syncagent.v1.ErasureQuestion
-	(*ErasureAnswer)(nil),              // 173: syncagent.v1.ErasureAnswer
-	(*DeletesQuestion)(nil),            // 174: syncagent.v1.DeletesQuestion
-	(*DeletesAnswer)(nil),              // 175: syncagent.v1.DeletesAnswer
-	(*WaveAnswer)(nil),                 // 176: syncagent.v1.WaveAnswer
-	(*WaveObstacle)(nil),               // 177: syncagent.v1.WaveObstacle
-	(*ReportMirrorRequest)(nil),        // 178: syncagent.v1.ReportMirrorRequest
-	(*TrialStops)(nil),                 // 179: syncagent.v1.TrialStops
-	(*HeldFiles)(nil),                  // 180: syncagent.v1.HeldFiles
-	(*MirrorState)(nil),                // 181: syncagent.v1.MirrorState
-	(*WavePace)(nil),                   // 182: syncagent.v1.WavePace
-	(*MirrorFault)(nil),                // 183: syncagent.v1.MirrorFault
-	(*MirrorPreparation)(nil),          // 184: syncagent.v1.MirrorPreparation
-	(*PartsQuestion)(nil),              // 185: syncagent.v1.PartsQuestion
-	(*PartsAnswer)(nil),                // 186: syncagent.v1.PartsAnswer
-	(*LockRequest)(nil),                // 187: syncagent.v1.LockRequest
-	(*LockPurpose)(nil),                // 188: syncagent.v1.LockPurpose
-	(*LockAnswer)(nil),                 // 189: syncagent.v1.LockAnswer
-	(*ConflictQuestion)(nil),           // 190: syncagent.v1.ConflictQuestion
-	(*ConflictAnswer)(nil),             // 191: syncagent.v1.ConflictAnswer
-	(*Conflict)(nil),                   // 192: syncagent.v1.Conflict
-	(*ListedValue)(nil),                // 193: syncagent.v1.ListedValue
-	(*WaitingValue)(nil),               // 194: syncagent.v1.WaitingValue
-	(*MirrorTurn)(nil),                 // 195: syncagent.v1.MirrorTurn
-	(*ReportMirrorResponse)(nil),       // 196: syncagent.v1.ReportMirrorResponse
-	(*MirrorCommand)(nil),              // 197: syncagent.v1.MirrorCommand
-	(*MirrorCopiesQuestion)(nil),       // 198: syncagent.v1.MirrorCopiesQuestion
-	(*MirrorCopies)(nil),               // 199: syncagent.v1.MirrorCopies
-	(*MirrorHolds)(nil),                // 200: syncagent.v1.MirrorHolds
-	(*MirrorResult)(nil),               // 201: syncagent.v1.MirrorResult
-	(*MirrorQuestion)(nil),             // 202: syncagent.v1.MirrorQuestion
-	(*MirrorAnswer)(nil),               // 203: syncagent.v1.MirrorAnswer
-	(*WaitingRequest)(nil),             // 204: syncagent.v1.WaitingRequest
-	(*WaitingResponse)(nil),            // 205: syncagent.v1.WaitingResponse
-	(*WaitingHost)(nil),                // 206: syncagent.v1.WaitingHost
-	nil,                                // 207: syncagent.v1.HistoryResponse.HostsEntry
-	(*KnownRequest_Version)(nil),       // 208: syncagent.v1.KnownRequest.Version
-	(*KnownResponse_Incoming)(nil),     // 209: syncagent.v1.KnownResponse.Incoming
-	(*KnownResponse_Answer)(nil),       // 210: syncagent.v1.KnownResponse.Answer
-	nil,                                // 211: syncagent.v1.Registration.DeletesEntry
-	nil,                                // 212: syncagent.v1.HostReport.LostSEntry
-	nil,                                // 213: syncagent.v1.HostReport.EverRegisteredEntry
-	(*ErasureAnswer_Obstacle)(nil),     // 214: syncagent.v1.ErasureAnswer.Obstacle
-	(*TrialStops_Service)(nil),         // 215: syncagent.v1.TrialStops.Service
-	(*HeldFiles_Service)(nil),          // 216: syncagent.v1.HeldFiles.Service
-	(*timestamppb.Timestamp)(nil),      // 217: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 218: google.protobuf.Duration
-	(*descriptorpb.MethodOptions)(nil), // 219: google.protobuf.MethodOptions
+	(*ChangesRequest)(nil),             // 18: syncagent.v1.ChangesRequest
+	(*ChangesResponse)(nil),            // 19: syncagent.v1.ChangesResponse
+	(*LoggedChange)(nil),               // 20: syncagent.v1.LoggedChange
+	(*ChangeResult)(nil),               // 21: syncagent.v1.ChangeResult
+	(*LoggedPath)(nil),                 // 22: syncagent.v1.LoggedPath
+	(*Entry)(nil),                      // 23: syncagent.v1.Entry
+	(*PutRequest)(nil),                 // 24: syncagent.v1.PutRequest
+	(*DeleteRequest)(nil),              // 25: syncagent.v1.DeleteRequest
+	(*Op)(nil),                         // 26: syncagent.v1.Op
+	(*BatchRequest)(nil),               // 27: syncagent.v1.BatchRequest
+	(*WriteResponse)(nil),              // 28: syncagent.v1.WriteResponse
+	(*ManyRequest)(nil),                // 29: syncagent.v1.ManyRequest
+	(*ManyResponse)(nil),               // 30: syncagent.v1.ManyResponse
+	(*WriteResult)(nil),                // 31: syncagent.v1.WriteResult
+	(*HistoryRequest)(nil),             // 32: syncagent.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 33: syncagent.v1.HistoryResponse
+	(*KnownRequest)(nil),               // 34: syncagent.v1.KnownRequest
+	(*KnownResponse)(nil),              // 35: syncagent.v1.KnownResponse
+	(*WaitRequest)(nil),                // 36: syncagent.v1.WaitRequest
+	(*WaitResponse)(nil),               // 37: syncagent.v1.WaitResponse
+	(*HostProgress)(nil),               // 38: syncagent.v1.HostProgress
+	(*Reason)(nil),                     // 39: syncagent.v1.Reason
+	(*FileUses)(nil),                   // 40: syncagent.v1.FileUses
+	(*FileUse)(nil),                    // 41: syncagent.v1.FileUse
+	(*MirrorActivity)(nil),             // 42: syncagent.v1.MirrorActivity
+	(*RolloutRequest)(nil),             // 43: syncagent.v1.RolloutRequest
+	(*RolloutResponse)(nil),            // 44: syncagent.v1.RolloutResponse
+	(*RestoreRequest)(nil),             // 45: syncagent.v1.RestoreRequest
+	(*ClockRequest)(nil),               // 46: syncagent.v1.ClockRequest
+	(*ClockResponse)(nil),              // 47: syncagent.v1.ClockResponse
+	(*PathMode)(nil),                   // 48: syncagent.v1.PathMode
+	(*RelayRequest)(nil),               // 49: syncagent.v1.RelayRequest
+	(*Condition)(nil),                  // 50: syncagent.v1.Condition
+	(*GetRequest)(nil),                 // 51: syncagent.v1.GetRequest
+	(*GetResponse)(nil),                // 52: syncagent.v1.GetResponse
+	(*ListRequest)(nil),                // 53: syncagent.v1.ListRequest
+	(*Gaps)(nil),                       // 54: syncagent.v1.Gaps
+	(*ListResponse)(nil),               // 55: syncagent.v1.ListResponse
+	(*CountRequest)(nil),               // 56: syncagent.v1.CountRequest
+	(*CountResponse)(nil),              // 57: syncagent.v1.CountResponse
+	(*WatchRequest)(nil),               // 58: syncagent.v1.WatchRequest
+	(*WatchResponse)(nil),              // 59: syncagent.v1.WatchResponse
+	(*Event)(nil),                      // 60: syncagent.v1.Event
+	(*StatusRequest)(nil),              // 61: syncagent.v1.StatusRequest
+	(*StatusResponse)(nil),             // 62: syncagent.v1.StatusResponse
+	(*OwnHistory)(nil),                 // 63: syncagent.v1.OwnHistory
+	(*CompactRequest)(nil),             // 64: syncagent.v1.CompactRequest
+	(*CompactResponse)(nil),            // 65: syncagent.v1.CompactResponse
+	(*ProgressRequest)(nil),            // 66: syncagent.v1.ProgressRequest
+	(*ProgressResponse)(nil),           // 67: syncagent.v1.ProgressResponse
+	(*Index)(nil),                      // 68: syncagent.v1.Index
+	(*Alarm)(nil),                      // 69: syncagent.v1.Alarm
+	(*Peer)(nil),                       // 70: syncagent.v1.Peer
+	(*Mirror)(nil),                     // 71: syncagent.v1.Mirror
+	(*Verdict)(nil),                    // 72: syncagent.v1.Verdict
+	(*Trigger)(nil),                    // 73: syncagent.v1.Trigger
+	(*PeersRequest)(nil),               // 74: syncagent.v1.PeersRequest
+	(*PeersResponse)(nil),              // 75: syncagent.v1.PeersResponse
+	(*PausePeersRequest)(nil),          // 76: syncagent.v1.PausePeersRequest
+	(*PausePeersResponse)(nil),         // 77: syncagent.v1.PausePeersResponse
+	(*ResumePeersRequest)(nil),         // 78: syncagent.v1.ResumePeersRequest
+	(*ResumePeersResponse)(nil),        // 79: syncagent.v1.ResumePeersResponse
+	(*ResetMirrorRequest)(nil),         // 80: syncagent.v1.ResetMirrorRequest
+	(*ResetMirrorResponse)(nil),        // 81: syncagent.v1.ResetMirrorResponse
+	(*ConfirmMirrorRequest)(nil),       // 82: syncagent.v1.ConfirmMirrorRequest
+	(*MirrorHold)(nil),                 // 83: syncagent.v1.MirrorHold
+	(*ConfirmMirrorResponse)(nil),      // 84: syncagent.v1.ConfirmMirrorResponse
+	(*IDRequest)(nil),                  // 85: syncagent.v1.IDRequest
+	(*IDResponse)(nil),                 // 86: syncagent.v1.IDResponse
+	(*LeaveRequest)(nil),               // 87: syncagent.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 88: syncagent.v1.LeaveResponse
+	(*ReloadRequest)(nil),              // 89: syncagent.v1.ReloadRequest
+	(*ReloadResponse)(nil),             // 90: syncagent.v1.ReloadResponse
+	(*ScrubRequest)(nil),               // 91: syncagent.v1.ScrubRequest
+	(*ScrubResponse)(nil),              // 92: syncagent.v1.ScrubResponse
+	(*ResetClockRequest)(nil),          // 93: syncagent.v1.ResetClockRequest
+	(*ResetClockResponse)(nil),         // 94: syncagent.v1.ResetClockResponse
+	(*BackupRequest)(nil),              // 95: syncagent.v1.BackupRequest
+	(*BackupResponse)(nil),             // 96: syncagent.v1.BackupResponse
+	(*ShowRequest)(nil),                // 97: syncagent.v1.ShowRequest
+	(*ShowResponse)(nil),               // 98: syncagent.v1.ShowResponse
+	(*Decisions)(nil),                  // 99: syncagent.v1.Decisions
+	(*LiveIdentity)(nil),               // 100: syncagent.v1.LiveIdentity
+	(*PolicyRule)(nil),                 // 101: syncagent.v1.PolicyRule
+	(*Trust)(nil),                      // 102: syncagent.v1.Trust
+	(*ApplyRequest)(nil),               // 103: syncagent.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 104: syncagent.v1.ApplyResponse
+	(*LogRequest)(nil),                 // 105: syncagent.v1.LogRequest
+	(*LogResponse)(nil),                // 106: syncagent.v1.LogResponse
+	(*PolicyText)(nil),                 // 107: syncagent.v1.PolicyText
+	(*PreviewRequest)(nil),             // 108: syncagent.v1.PreviewRequest
+	(*PreviewResponse)(nil),            // 109: syncagent.v1.PreviewResponse
+	(*VoidedVersion)(nil),              // 110: syncagent.v1.VoidedVersion
+	(*RightChange)(nil),                // 111: syncagent.v1.RightChange
+	(*ReadLoss)(nil),                   // 112: syncagent.v1.ReadLoss
+	(*KeptVersion)(nil),                // 113: syncagent.v1.KeptVersion
+	(*Stranded)(nil),                   // 114: syncagent.v1.Stranded
+	(*LivePaths)(nil),                  // 115: syncagent.v1.LivePaths
+	(*PathChange)(nil),                 // 116: syncagent.v1.PathChange
+	(*Registration)(nil),               // 117: syncagent.v1.Registration
+	(*RegistrationEntry)(nil),          // 118: syncagent.v1.RegistrationEntry
+	(*DeclareRequest)(nil),             // 119: syncagent.v1.DeclareRequest
+	(*RegistrationsResponse)(nil),      // 120: syncagent.v1.RegistrationsResponse
+	(*BeatRequest)(nil),                // 121: syncagent.v1.BeatRequest
+	(*BeatResponse)(nil),               // 122: syncagent.v1.BeatResponse
+	(*AwaitResumeRequest)(nil),         // 123: syncagent.v1.AwaitResumeRequest
+	(*AwaitResumeResponse)(nil),        // 124: syncagent.v1.AwaitResumeResponse
+	(*PauseRequest)(nil),               // 125: syncagent.v1.PauseRequest
+	(*ResumeRequest)(nil),              // 126: syncagent.v1.ResumeRequest
+	(*WrittenRequest)(nil),             // 127: syncagent.v1.WrittenRequest
+	(*WrittenResponse)(nil),            // 128: syncagent.v1.WrittenResponse
+	(*WrittenEntry)(nil),               // 129: syncagent.v1.WrittenEntry
+	(*ErrorInfo)(nil),                  // 130: syncagent.v1.ErrorInfo
+	(*CompareRequest)(nil),             // 131: syncagent.v1.CompareRequest
+	(*CompareResponse)(nil),            // 132: syncagent.v1.CompareResponse
+	(*PathDifference)(nil),             // 133: syncagent.v1.PathDifference
+	(*UploadRequest)(nil),              // 134: syncagent.v1.UploadRequest
+	(*UploadPermit)(nil),               // 135: syncagent.v1.UploadPermit
+	(*DownloadRequest)(nil),            // 136: syncagent.v1.DownloadRequest
+	(*DownloadResponse)(nil),           // 137: syncagent.v1.DownloadResponse
+	(*HostsRequest)(nil),               // 138: syncagent.v1.HostsRequest
+	(*HostsResponse)(nil),              // 139: syncagent.v1.HostsResponse
+	(*Host)(nil),                       // 140: syncagent.v1.Host
+	(*HostReport)(nil),                 // 141: syncagent.v1.HostReport
+	(*LockWait)(nil),                   // 142: syncagent.v1.LockWait
+	(*StoppedMirror)(nil),              // 143: syncagent.v1.StoppedMirror
+	(*HostQuestion)(nil),               // 144: syncagent.v1.HostQuestion
+	(*HostAnswer)(nil),                 // 145: syncagent.v1.HostAnswer
+	(*ChangeQuestion)(nil),             // 146: syncagent.v1.ChangeQuestion
+	(*WritesQuestion)(nil),             // 147: syncagent.v1.WritesQuestion
+	(*WritesAnswer)(nil),               // 148: syncagent.v1.WritesAnswer
+	(*FillQuestion)(nil),               // 149: syncagent.v1.FillQuestion
+	(*FillAnswer)(nil),                 // 150: syncagent.v1.FillAnswer
+	(*ActivityQuestion)(nil),           // 151: syncagent.v1.ActivityQuestion
+	(*ActivityAnswer)(nil),             // 152: syncagent.v1.ActivityAnswer
+	(*UsesQuestion)(nil),               // 153: syncagent.v1.UsesQuestion
+	(*ModesQuestion)(nil),              // 154: syncagent.v1.ModesQuestion
+	(*ModesAnswer)(nil),                // 155: syncagent.v1.ModesAnswer
+	(*RefusalNotice)(nil),              // 156: syncagent.v1.RefusalNotice
+	(*NewsNotice)(nil),                 // 157: syncagent.v1.NewsNotice
+	(*ShutdownNotice)(nil),             // 158: syncagent.v1.ShutdownNotice
+	(*LeftNotice)(nil),                 // 159: syncagent.v1.LeftNotice
+	(*WaveQuestion)(nil),               // 160: syncagent.v1.WaveQuestion
+	(*WaveFollower)(nil),               // 161: syncagent.v1.WaveFollower
+	(*WaveNews)(nil),                   // 162: syncagent.v1.WaveNews
+	(*WaveVerdict)(nil),                // 163: syncagent.v1.WaveVerdict
+	(*WavePass)(nil),                   // 164: syncagent.v1.WavePass
+	(*WaveSignature)(nil),              // 165: syncagent.v1.WaveSignature
+	(*ErasurePlanRequest)(nil),         // 166: syncagent.v1.ErasurePlanRequest
+	(*ErasurePlanResponse)(nil),        // 167: syncagent.v1.ErasurePlanResponse
+	(*PlannedErasure)(nil),             // 168: syncagent.v1.PlannedErasure
+	(*PublishOrderRequest)(nil),        // 169: syncagent.v1.PublishOrderRequest
+	(*PublishOrderResponse)(nil),       // 170: syncagent.v1.PublishOrderResponse
+	(*OrdersRequest)(nil),              // 171: syncagent.v1.OrdersRequest
+	(*OrdersResponse)(nil),             // 172: syncagent.v1.OrdersResponse
+	(*ConfirmErasureRequest)(nil),      // 173: syncagent.v1.ConfirmErasureRequest
+	(*ConfirmErasureResponse)(nil),     // 174: syncagent.v1.ConfirmErasureResponse
+	(*ErasureHost)(nil),                // 175: syncagent.v1.ErasureHost
+	(*ErasureReason)(nil),              // 176: syncagent.v1.ErasureReason
+	(*ErasureQuestion)(nil),            // 177: syncagent.v1.ErasureQuestion
+	(*ErasureAnswer)(nil),              // 178: syncagent.v1.ErasureAnswer
+	(*DeletesQuestion)(nil),            // 179: syncagent.v1.DeletesQuestion
+	(*DeletesAnswer)(nil),              // 180: syncagent.v1.DeletesAnswer
+	(*WaveAnswer)(nil),                 // 181: syncagent.v1.WaveAnswer
+	(*WaveObstacle)(nil),               // 182: syncagent.v1.WaveObstacle
+	(*ReportMirrorRequest)(nil),        // 183: syncagent.v1.ReportMirrorRequest
+	(*TrialStops)(nil),                 // 184: syncagent.v1.TrialStops
+	(*HeldFiles)(nil),                  // 185: syncagent.v1.HeldFiles
+	(*MirrorState)(nil),                // 186: syncagent.v1.MirrorState
+	(*WavePace)(nil),                   // 187: syncagent.v1.WavePace
+	(*MirrorFault)(nil),                // 188: syncagent.v1.MirrorFault
+	(*MirrorPreparation)(nil),          // 189: syncagent.v1.MirrorPreparation
+	(*PartsQuestion)(nil),              // 190: syncagent.v1.PartsQuestion
+	(*PartsAnswer)(nil),                // 191: syncagent.v1.PartsAnswer
+	(*LockRequest)(nil),                // 192: syncagent.v1.LockRequest
+	(*LockPurpose)(nil),                // 193: syncagent.v1.LockPurpose
+	(*LockAnswer)(nil),                 // 194: syncagent.v1.LockAnswer
+	(*ConflictQuestion)(nil),           // 195: syncagent.v1.ConflictQuestion
+	(*ConflictAnswer)(nil),             // 196: syncagent.v1.ConflictAnswer
+	(*Conflict)(nil),                   // 197: syncagent.v1.Conflict
+	(*ListedValue)(nil),                // 198: syncagent.v1.ListedValue
+	(*WaitingValue)(nil),               // 199: syncagent.v1.WaitingValue
+	(*MirrorTurn)(nil),                 // 200: syncagent.v1.MirrorTurn
+	(*ReportMirrorResponse)(nil),       // 201: syncagent.v1.ReportMirrorResponse
+	(*MirrorCommand)(nil),              // 202: syncagent.v1.MirrorCommand
+	(*MirrorCopiesQuestion)(nil),       // 203: syncagent.v1.MirrorCopiesQuestion
+	(*MirrorCopies)(nil),               // 204: syncagent.v1.MirrorCopies
+	(*MirrorHolds)(nil),                // 205: syncagent.v1.MirrorHolds
+	(*MirrorResult)(nil),               // 206: syncagent.v1.MirrorResult
+	(*MirrorQuestion)(nil),             // 207: syncagent.v1.MirrorQuestion
+	(*MirrorAnswer)(nil),               // 208: syncagent.v1.MirrorAnswer
+	(*WaitingRequest)(nil),             // 209: syncagent.v1.WaitingRequest
+	(*WaitingResponse)(nil),            // 210: syncagent.v1.WaitingResponse
+	(*WaitingHost)(nil),                // 211: syncagent.v1.WaitingHost
+	nil,                                // 212: syncagent.v1.HistoryResponse.HostsEntry
+	(*KnownRequest_Version)(nil),       // 213: syncagent.v1.KnownRequest.Version
+	(*KnownResponse_Incoming)(nil),     // 214: syncagent.v1.KnownResponse.Incoming
+	(*KnownResponse_Answer)(nil),       // 215: syncagent.v1.KnownResponse.Answer
+	nil,                                // 216: syncagent.v1.Registration.DeletesEntry
+	nil,                                // 217: syncagent.v1.HostReport.LostSEntry
+	nil,                                // 218: syncagent.v1.HostReport.EverRegisteredEntry
+	(*ErasureAnswer_Obstacle)(nil),     // 219: syncagent.v1.ErasureAnswer.Obstacle
+	(*TrialStops_Service)(nil),         // 220: syncagent.v1.TrialStops.Service
+	(*HeldFiles_Service)(nil),          // 221: syncagent.v1.HeldFiles.Service
+	(*timestamppb.Timestamp)(nil),      // 222: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 223: google.protobuf.Duration
+	(*descriptorpb.MethodOptions)(nil), // 224: google.protobuf.MethodOptions
 }
 var file_agent_api_v1_syncagent_proto_depIdxs = []int32{
 	8,   // 0: syncagent.v1.Rule.by:type_name -> syncagent.v1.Rule.By
-	217, // 1: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
-	217, // 2: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
-	217, // 3: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
-	218, // 4: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	19,  // 5: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
-	20,  // 6: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
-	21,  // 7: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
-	22,  // 8: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
-	26,  // 9: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
-	23,  // 10: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
-	125, // 11: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
-	18,  // 12: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
-	207, // 13: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
-	208, // 14: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
-	209, // 15: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
-	210, // 16: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
-	218, // 17: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
-	0,   // 18: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
-	33,  // 19: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
-	0,   // 20: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
-	37,  // 21: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
-	35,  // 22: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
-	34,  // 23: syncagent.v1.HostProgress.reason:type_name -> syncagent.v1.Reason
-	34,  // 24: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
-	36,  // 25: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
-	9,   // 26: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
-	218, // 27: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
-	33,  // 28: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
-	130, // 29: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
-	43,  // 30: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
-	10,  // 31: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
-	45,  // 32: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
-	18,  // 33: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
-	1,   // 34: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
-	18,  // 35: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
-	49,  // 36: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
-	55,  // 37: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
-	2,   // 38: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
-	18,  // 39: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
-	64,  // 40: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
-	65,  // 41: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
-	66,  // 42: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
-	68,  // 43: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
-	63,  // 44: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
-	58,  // 45: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	64,  // 46: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
-	112, // 47: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
-	217, // 48: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
-	58,  // 49: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
-	217, // 50: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
-	34,  // 51: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
-	217, // 52: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
-	67,  // 53: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
-	34,  // 54: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
-	34,  // 55: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
-	34,  // 56: syncagent.v1.Mirror.lock_reason:type_name -> syncagent.v1.Reason
-	11,  // 57: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
-	65,  // 58: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
-	12,  // 59: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
-	78,  // 60: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
-	218, // 61: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
-	217, // 62: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
-	94,  // 63: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
-	97,  // 64: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
-	95,  // 65: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
-	96,  // 66: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
-	102, // 67: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
-	97,  // 68: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
-	217, // 69: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
-	111, // 70: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
-	110, // 71: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
-	106, // 72: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
-	107, // 73: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
-	108, // 74: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
-	109, // 75: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
-	109, // 76: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
-	105, // 77: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
-	110, // 78: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
-	18,  // 79: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
-	18,  // 80: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
-	211, // 81: syncagent.v1.Registration.deletes:type_name -> syncagent.v1.Registration.DeletesEntry
-	113, // 82: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
-	112, // 83: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
-	218, // 84: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
-	217, // 85: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
-	124, // 86: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
-	18,  // 87: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
-	128, // 88: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
-	3,   // 89: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
-	4,   // 90: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
-	19,  // 91: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
-	44,  // 92: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
-	130, // 93: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
-	18,  // 94: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
-	218, // 95: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
-	135, // 96: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
-	6,   // 97: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
-	136, // 98: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
-	5,   // 99: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
-	217, // 100: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
-	64,  // 101: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
-	206, // 102: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
-	176, // 103: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
-	175, // 104: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
-	138, // 105: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
-	212, // 106: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
-	173, // 107: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
-	137, // 108: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
-	43,  // 109: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
-	213, // 110: syncagent.v1.HostReport.ever_registered:type_name -> syncagent.v1.HostReport.EverRegisteredEntry
-	34,  // 111: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
-	217, // 112: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
-	141, // 113: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
-	142, // 114: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
-	144, // 115: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
-	146, // 116: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
-	148, // 117: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
-	174, // 118: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 119: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	149, // 120: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
-	151, // 121: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
-	152, // 122: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
-	153, // 123: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
-	154, // 124: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
-	13,  // 125: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
-	176, // 126: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
-	143, // 127: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
-	145, // 128: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
-	147, // 129: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
-	35,  // 130: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
-	175, // 131: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
-	173, // 132: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
-	150, // 133: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
-	194, // 134: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
-	156, // 135: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	194, // 136: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
-	176, // 137: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
-	194, // 138: syncagent.v1.FillQuestion.recent:type_name -> syncagent.v1.WaitingValue
-	14,  // 139: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
-	194, // 140: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	35,  // 141: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 142: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
-	37,  // 143: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	43,  // 144: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
-	194, // 145: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
-	194, // 146: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
-	174, // 147: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
-	172, // 148: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
-	156, // 149: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
-	194, // 150: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
-	158, // 151: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
-	159, // 152: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
-	177, // 153: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
-	34,  // 154: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
-	160, // 155: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
-	163, // 156: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
-	18,  // 157: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
-	172, // 158: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
-	170, // 159: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
-	171, // 160: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
-	214, // 161: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
-	15,  // 162: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
-	177, // 163: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
-	194, // 164: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
-	160, // 165: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
-	157, // 166: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
-	37,  // 167: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
-	35,  // 168: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
-	34,  // 169: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
-	66,  // 170: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
-	68,  // 171: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
-	203, // 172: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
-	201, // 173: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
-	194, // 174: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
-	194, // 175: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
-	184, // 176: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
-	194, // 177: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
-	181, // 178: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
-	180, // 179: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
-	179, // 180: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
-	215, // 181: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
-	216, // 182: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
-	183, // 183: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
-	67,  // 184: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
-	67,  // 185: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
-	194, // 186: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
-	194, // 187: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
-	182, // 188: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
-	193, // 189: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
-	190, // 190: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
-	187, // 191: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
-	185, // 192: syncagent.v1.MirrorPreparation.parts:type_name -> syncagent.v1.PartsQuestion
-	16,  // 193: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
-	188, // 194: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
-	194, // 195: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
-	34,  // 196: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
-	192, // 197: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
-	192, // 198: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
-	192, // 199: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
-	194, // 200: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
-	34,  // 201: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
-	202, // 202: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
-	197, // 203: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
-	195, // 204: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
-	194, // 205: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
-	193, // 206: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
-	191, // 207: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
-	195, // 208: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
-	194, // 209: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
-	189, // 210: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
-	186, // 211: syncagent.v1.ReportMirrorResponse.parts:type_name -> syncagent.v1.PartsAnswer
-	75,  // 212: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
-	198, // 213: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
-	194, // 214: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
-	78,  // 215: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
-	76,  // 216: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
-	125, // 217: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
-	200, // 218: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
-	199, // 219: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
-	67,  // 220: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
-	67,  // 221: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
-	34,  // 222: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
-	206, // 223: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
-	217, // 224: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
-	18,  // 225: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
-	217, // 226: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
-	217, // 227: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
-	219, // 228: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
-	17,  // 229: syncagent.v1.rule:type_name -> syncagent.v1.Rule
-	19,  // 230: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
-	46,  // 231: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
-	48,  // 232: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
-	51,  // 233: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
-	20,  // 234: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
-	22,  // 235: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
-	53,  // 236: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
-	27,  // 237: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
-	31,  // 238: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
-	40,  // 239: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
-	41,  // 240: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
-	44,  // 241: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
-	129, // 242: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
-	131, // 243: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
-	38,  // 244: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
-	29,  // 245: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
-	56,  // 246: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
-	69,  // 247: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
-	71,  // 248: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
-	73,  // 249: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
-	80,  // 250: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
-	84,  // 251: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
-	77,  // 252: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
-	126, // 253: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
-	86,  // 254: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
-	88,  // 255: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
-	90,  // 256: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
-	75,  // 257: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
-	178, // 258: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
-	24,  // 259: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
-	59,  // 260: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
-	61,  // 261: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
-	133, // 262: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
-	204, // 263: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
-	114, // 264: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
-	116, // 265: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
-	118, // 266: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
-	120, // 267: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
-	121, // 268: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
-	82,  // 269: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
-	92,  // 270: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
-	98,  // 271: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
-	100, // 272: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
-	103, // 273: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
-	122, // 274: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
-	161, // 275: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
-	164, // 276: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
-	166, // 277: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
-	168, // 278: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
-	23,  // 279: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
-	47,  // 280: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
-	50,  // 281: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
-	52,  // 282: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
-	23,  // 283: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
-	23,  // 284: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
-	54,  // 285: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
-	28,  // 286: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
-	32,  // 287: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
-	23,  // 288: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
-	42,  // 289: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
-	23,  // 290: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
-	23,  // 291: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
-	132, // 292: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
-	39,  // 293: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
-	30,  // 294: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
-	57,  // 295: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
-	70,  // 296: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
-	72,  // 297: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
-	74,  // 298: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
-	81,  // 299: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
-	85,  // 300: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
-	79,  // 301: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
-	127, // 302: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
-	87,  // 303: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
-	89,  // 304: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
-	91,  // 305: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
-	76,  // 306: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
-	196, // 307: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
-	25,  // 308: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
-	60,  // 309: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
-	62,  // 310: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
-	134, // 311: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
-	205, // 312: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
-	115, // 313: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
-	117, // 314: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
-	119, // 315: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
-	115, // 316: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
-	115, // 317: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
-	83,  // 318: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
-	93,  // 319: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
-	99,  // 320: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
-	101, // 321: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
-	104, // 322: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
-	123, // 323: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
-	162, // 324: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
-	165, // 325: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
-	167, // 326: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
-	169, // 327: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
-	279, // [279:328] is the sub-list for method output_type
-	230, // [230:279] is the sub-list for method input_type
-	229, // [229:230] is the sub-list for extension type_name
-	228, // [228:229] is the sub-list for extension extendee
-	0,   // [0:228] is the sub-list for field type_name
+	222, // 1: syncagent.v1.ChangesRequest.since:type_name -> google.protobuf.Timestamp
+	20,  // 2: syncagent.v1.ChangesResponse.change:type_name -> syncagent.v1.LoggedChange
+	22,  // 3: syncagent.v1.ChangesResponse.paths:type_name -> syncagent.v1.LoggedPath
+	222, // 4: syncagent.v1.ChangesResponse.history_ends:type_name -> google.protobuf.Timestamp
+	222, // 5: syncagent.v1.LoggedChange.time:type_name -> google.protobuf.Timestamp
+	21,  // 6: syncagent.v1.LoggedChange.result:type_name -> syncagent.v1.ChangeResult
+	23,  // 7: syncagent.v1.LoggedPath.after:type_name -> syncagent.v1.Entry
+	23,  // 8: syncagent.v1.LoggedPath.before:type_name -> syncagent.v1.Entry
+	23,  // 9: syncagent.v1.LoggedPath.later:type_name -> syncagent.v1.Entry
+	222, // 10: syncagent.v1.Entry.expires:type_name -> google.protobuf.Timestamp
+	222, // 11: syncagent.v1.Entry.renewed:type_name -> google.protobuf.Timestamp
+	222, // 12: syncagent.v1.PutRequest.expires:type_name -> google.protobuf.Timestamp
+	223, // 13: syncagent.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	24,  // 14: syncagent.v1.Op.put:type_name -> syncagent.v1.PutRequest
+	25,  // 15: syncagent.v1.Op.delete:type_name -> syncagent.v1.DeleteRequest
+	26,  // 16: syncagent.v1.BatchRequest.ops:type_name -> syncagent.v1.Op
+	27,  // 17: syncagent.v1.ManyRequest.writes:type_name -> syncagent.v1.BatchRequest
+	31,  // 18: syncagent.v1.ManyResponse.results:type_name -> syncagent.v1.WriteResult
+	28,  // 19: syncagent.v1.WriteResult.written:type_name -> syncagent.v1.WriteResponse
+	130, // 20: syncagent.v1.WriteResult.error:type_name -> syncagent.v1.ErrorInfo
+	23,  // 21: syncagent.v1.HistoryResponse.entries:type_name -> syncagent.v1.Entry
+	212, // 22: syncagent.v1.HistoryResponse.hosts:type_name -> syncagent.v1.HistoryResponse.HostsEntry
+	213, // 23: syncagent.v1.KnownRequest.versions:type_name -> syncagent.v1.KnownRequest.Version
+	214, // 24: syncagent.v1.KnownResponse.incoming:type_name -> syncagent.v1.KnownResponse.Incoming
+	215, // 25: syncagent.v1.KnownResponse.answers:type_name -> syncagent.v1.KnownResponse.Answer
+	223, // 26: syncagent.v1.WaitRequest.timeout:type_name -> google.protobuf.Duration
+	0,   // 27: syncagent.v1.WaitRequest.stage:type_name -> syncagent.v1.Stage
+	38,  // 28: syncagent.v1.WaitResponse.hosts:type_name -> syncagent.v1.HostProgress
+	0,   // 29: syncagent.v1.HostProgress.stage:type_name -> syncagent.v1.Stage
+	42,  // 30: syncagent.v1.HostProgress.activity:type_name -> syncagent.v1.MirrorActivity
+	40,  // 31: syncagent.v1.HostProgress.uses:type_name -> syncagent.v1.FileUses
+	39,  // 32: syncagent.v1.HostProgress.reason:type_name -> syncagent.v1.Reason
+	39,  // 33: syncagent.v1.HostProgress.wait_reason:type_name -> syncagent.v1.Reason
+	41,  // 34: syncagent.v1.FileUses.list:type_name -> syncagent.v1.FileUse
+	9,   // 35: syncagent.v1.MirrorActivity.doing:type_name -> syncagent.v1.MirrorActivity.Doing
+	223, // 36: syncagent.v1.RolloutRequest.timeout:type_name -> google.protobuf.Duration
+	38,  // 37: syncagent.v1.RolloutResponse.hosts:type_name -> syncagent.v1.HostProgress
+	135, // 38: syncagent.v1.ClockRequest.permit:type_name -> syncagent.v1.UploadPermit
+	48,  // 39: syncagent.v1.ClockResponse.path_modes:type_name -> syncagent.v1.PathMode
+	10,  // 40: syncagent.v1.PathMode.state:type_name -> syncagent.v1.PathMode.State
+	50,  // 41: syncagent.v1.RelayRequest.conditions:type_name -> syncagent.v1.Condition
+	23,  // 42: syncagent.v1.GetResponse.entry:type_name -> syncagent.v1.Entry
+	1,   // 43: syncagent.v1.ListRequest.check:type_name -> syncagent.v1.Check
+	23,  // 44: syncagent.v1.ListResponse.entries:type_name -> syncagent.v1.Entry
+	54,  // 45: syncagent.v1.ListResponse.gaps:type_name -> syncagent.v1.Gaps
+	60,  // 46: syncagent.v1.WatchResponse.events:type_name -> syncagent.v1.Event
+	2,   // 47: syncagent.v1.Event.type:type_name -> syncagent.v1.EventType
+	23,  // 48: syncagent.v1.Event.entry:type_name -> syncagent.v1.Entry
+	69,  // 49: syncagent.v1.StatusResponse.alarms:type_name -> syncagent.v1.Alarm
+	70,  // 50: syncagent.v1.StatusResponse.peers:type_name -> syncagent.v1.Peer
+	71,  // 51: syncagent.v1.StatusResponse.mirrors:type_name -> syncagent.v1.Mirror
+	73,  // 52: syncagent.v1.StatusResponse.triggers:type_name -> syncagent.v1.Trigger
+	68,  // 53: syncagent.v1.StatusResponse.indexes:type_name -> syncagent.v1.Index
+	63,  // 54: syncagent.v1.StatusResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	69,  // 55: syncagent.v1.StatusResponse.notices:type_name -> syncagent.v1.Alarm
+	117, // 56: syncagent.v1.StatusResponse.registrations:type_name -> syncagent.v1.Registration
+	222, // 57: syncagent.v1.OwnHistory.weighed:type_name -> google.protobuf.Timestamp
+	63,  // 58: syncagent.v1.CompactResponse.own_history:type_name -> syncagent.v1.OwnHistory
+	222, // 59: syncagent.v1.Alarm.since:type_name -> google.protobuf.Timestamp
+	39,  // 60: syncagent.v1.Alarm.reason:type_name -> syncagent.v1.Reason
+	222, // 61: syncagent.v1.Alarm.deadline:type_name -> google.protobuf.Timestamp
+	72,  // 62: syncagent.v1.Mirror.verdict:type_name -> syncagent.v1.Verdict
+	39,  // 63: syncagent.v1.Mirror.reason:type_name -> syncagent.v1.Reason
+	39,  // 64: syncagent.v1.Mirror.wait_reason:type_name -> syncagent.v1.Reason
+	39,  // 65: syncagent.v1.Mirror.lock_reason:type_name -> syncagent.v1.Reason
+	11,  // 66: syncagent.v1.Verdict.result:type_name -> syncagent.v1.Verdict.Result
+	70,  // 67: syncagent.v1.PeersResponse.peers:type_name -> syncagent.v1.Peer
+	12,  // 68: syncagent.v1.MirrorHold.kind:type_name -> syncagent.v1.MirrorHold.Kind
+	83,  // 69: syncagent.v1.ConfirmMirrorResponse.holds:type_name -> syncagent.v1.MirrorHold
+	223, // 70: syncagent.v1.LeaveRequest.timeout:type_name -> google.protobuf.Duration
+	222, // 71: syncagent.v1.ResetClockResponse.until:type_name -> google.protobuf.Timestamp
+	99,  // 72: syncagent.v1.ShowResponse.decisions:type_name -> syncagent.v1.Decisions
+	102, // 73: syncagent.v1.ShowResponse.trust:type_name -> syncagent.v1.Trust
+	100, // 74: syncagent.v1.Decisions.identities:type_name -> syncagent.v1.LiveIdentity
+	101, // 75: syncagent.v1.Decisions.rules:type_name -> syncagent.v1.PolicyRule
+	107, // 76: syncagent.v1.LogResponse.texts:type_name -> syncagent.v1.PolicyText
+	102, // 77: syncagent.v1.LogResponse.trust:type_name -> syncagent.v1.Trust
+	222, // 78: syncagent.v1.PolicyText.taken:type_name -> google.protobuf.Timestamp
+	116, // 79: syncagent.v1.PreviewResponse.changes:type_name -> syncagent.v1.PathChange
+	115, // 80: syncagent.v1.PreviewResponse.live:type_name -> syncagent.v1.LivePaths
+	111, // 81: syncagent.v1.PreviewResponse.rights:type_name -> syncagent.v1.RightChange
+	112, // 82: syncagent.v1.PreviewResponse.read_losses:type_name -> syncagent.v1.ReadLoss
+	113, // 83: syncagent.v1.PreviewResponse.kept:type_name -> syncagent.v1.KeptVersion
+	114, // 84: syncagent.v1.PreviewResponse.unread:type_name -> syncagent.v1.Stranded
+	114, // 85: syncagent.v1.PreviewResponse.undelivered:type_name -> syncagent.v1.Stranded
+	110, // 86: syncagent.v1.PreviewResponse.voided:type_name -> syncagent.v1.VoidedVersion
+	115, // 87: syncagent.v1.ReadLoss.lost:type_name -> syncagent.v1.LivePaths
+	23,  // 88: syncagent.v1.PathChange.now:type_name -> syncagent.v1.Entry
+	23,  // 89: syncagent.v1.PathChange.then:type_name -> syncagent.v1.Entry
+	216, // 90: syncagent.v1.Registration.deletes:type_name -> syncagent.v1.Registration.DeletesEntry
+	118, // 91: syncagent.v1.DeclareRequest.entries:type_name -> syncagent.v1.RegistrationEntry
+	117, // 92: syncagent.v1.RegistrationsResponse.registrations:type_name -> syncagent.v1.Registration
+	223, // 93: syncagent.v1.AwaitResumeRequest.timeout:type_name -> google.protobuf.Duration
+	222, // 94: syncagent.v1.WrittenRequest.since:type_name -> google.protobuf.Timestamp
+	129, // 95: syncagent.v1.WrittenResponse.entries:type_name -> syncagent.v1.WrittenEntry
+	23,  // 96: syncagent.v1.WrittenEntry.entry:type_name -> syncagent.v1.Entry
+	133, // 97: syncagent.v1.CompareResponse.paths:type_name -> syncagent.v1.PathDifference
+	3,   // 98: syncagent.v1.PathDifference.kind:type_name -> syncagent.v1.DifferenceKind
+	4,   // 99: syncagent.v1.PathDifference.reason:type_name -> syncagent.v1.DifferenceReason
+	24,  // 100: syncagent.v1.UploadRequest.put:type_name -> syncagent.v1.PutRequest
+	49,  // 101: syncagent.v1.UploadRequest.relay:type_name -> syncagent.v1.RelayRequest
+	135, // 102: syncagent.v1.UploadRequest.permit:type_name -> syncagent.v1.UploadPermit
+	23,  // 103: syncagent.v1.DownloadResponse.entry:type_name -> syncagent.v1.Entry
+	223, // 104: syncagent.v1.HostsRequest.timeout:type_name -> google.protobuf.Duration
+	140, // 105: syncagent.v1.HostsResponse.hosts:type_name -> syncagent.v1.Host
+	6,   // 106: syncagent.v1.Host.state:type_name -> syncagent.v1.HostState
+	141, // 107: syncagent.v1.Host.report:type_name -> syncagent.v1.HostReport
+	5,   // 108: syncagent.v1.Host.echo:type_name -> syncagent.v1.Echo
+	222, // 109: syncagent.v1.Host.last_heard:type_name -> google.protobuf.Timestamp
+	69,  // 110: syncagent.v1.HostReport.alarms:type_name -> syncagent.v1.Alarm
+	211, // 111: syncagent.v1.HostReport.waiting:type_name -> syncagent.v1.WaitingHost
+	181, // 112: syncagent.v1.HostReport.wave:type_name -> syncagent.v1.WaveAnswer
+	180, // 113: syncagent.v1.HostReport.deletes:type_name -> syncagent.v1.DeletesAnswer
+	143, // 114: syncagent.v1.HostReport.stopped_mirrors:type_name -> syncagent.v1.StoppedMirror
+	217, // 115: syncagent.v1.HostReport.lost_s:type_name -> syncagent.v1.HostReport.LostSEntry
+	178, // 116: syncagent.v1.HostReport.erasure:type_name -> syncagent.v1.ErasureAnswer
+	142, // 117: syncagent.v1.HostReport.lock_waits:type_name -> syncagent.v1.LockWait
+	48,  // 118: syncagent.v1.HostReport.modes:type_name -> syncagent.v1.PathMode
+	218, // 119: syncagent.v1.HostReport.ever_registered:type_name -> syncagent.v1.HostReport.EverRegisteredEntry
+	39,  // 120: syncagent.v1.LockWait.reason:type_name -> syncagent.v1.Reason
+	222, // 121: syncagent.v1.StoppedMirror.since:type_name -> google.protobuf.Timestamp
+	146, // 122: syncagent.v1.HostQuestion.change:type_name -> syncagent.v1.ChangeQuestion
+	147, // 123: syncagent.v1.HostQuestion.writes:type_name -> syncagent.v1.WritesQuestion
+	149, // 124: syncagent.v1.HostQuestion.fill:type_name -> syncagent.v1.FillQuestion
+	151, // 125: syncagent.v1.HostQuestion.activity:type_name -> syncagent.v1.ActivityQuestion
+	153, // 126: syncagent.v1.HostQuestion.uses:type_name -> syncagent.v1.UsesQuestion
+	179, // 127: syncagent.v1.HostQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	177, // 128: syncagent.v1.HostQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	154, // 129: syncagent.v1.HostQuestion.modes:type_name -> syncagent.v1.ModesQuestion
+	156, // 130: syncagent.v1.HostQuestion.refusal:type_name -> syncagent.v1.RefusalNotice
+	157, // 131: syncagent.v1.HostQuestion.news:type_name -> syncagent.v1.NewsNotice
+	158, // 132: syncagent.v1.HostQuestion.shutdown:type_name -> syncagent.v1.ShutdownNotice
+	159, // 133: syncagent.v1.HostQuestion.left:type_name -> syncagent.v1.LeftNotice
+	13,  // 134: syncagent.v1.HostAnswer.none:type_name -> syncagent.v1.HostAnswer.None
+	181, // 135: syncagent.v1.HostAnswer.change:type_name -> syncagent.v1.WaveAnswer
+	148, // 136: syncagent.v1.HostAnswer.writes:type_name -> syncagent.v1.WritesAnswer
+	150, // 137: syncagent.v1.HostAnswer.fill:type_name -> syncagent.v1.FillAnswer
+	152, // 138: syncagent.v1.HostAnswer.activity:type_name -> syncagent.v1.ActivityAnswer
+	40,  // 139: syncagent.v1.HostAnswer.uses:type_name -> syncagent.v1.FileUses
+	180, // 140: syncagent.v1.HostAnswer.deletes:type_name -> syncagent.v1.DeletesAnswer
+	178, // 141: syncagent.v1.HostAnswer.erasure:type_name -> syncagent.v1.ErasureAnswer
+	155, // 142: syncagent.v1.HostAnswer.modes:type_name -> syncagent.v1.ModesAnswer
+	199, // 143: syncagent.v1.ChangeQuestion.change:type_name -> syncagent.v1.WaitingValue
+	161, // 144: syncagent.v1.ChangeQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	199, // 145: syncagent.v1.WritesQuestion.writes:type_name -> syncagent.v1.WaitingValue
+	181, // 146: syncagent.v1.WritesAnswer.parts:type_name -> syncagent.v1.WaveAnswer
+	199, // 147: syncagent.v1.FillQuestion.recent:type_name -> syncagent.v1.WaitingValue
+	14,  // 148: syncagent.v1.FillAnswer.kind:type_name -> syncagent.v1.FillAnswer.Kind
+	199, // 149: syncagent.v1.FillAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	40,  // 150: syncagent.v1.FillAnswer.uses:type_name -> syncagent.v1.FileUses
+	39,  // 151: syncagent.v1.ActivityAnswer.reason:type_name -> syncagent.v1.Reason
+	42,  // 152: syncagent.v1.ActivityAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	48,  // 153: syncagent.v1.ModesAnswer.modes:type_name -> syncagent.v1.PathMode
+	199, // 154: syncagent.v1.RefusalNotice.change:type_name -> syncagent.v1.WaitingValue
+	199, // 155: syncagent.v1.WaveQuestion.change:type_name -> syncagent.v1.WaitingValue
+	179, // 156: syncagent.v1.WaveQuestion.deletes:type_name -> syncagent.v1.DeletesQuestion
+	177, // 157: syncagent.v1.WaveQuestion.erasure:type_name -> syncagent.v1.ErasureQuestion
+	161, // 158: syncagent.v1.WaveQuestion.follower:type_name -> syncagent.v1.WaveFollower
+	199, // 159: syncagent.v1.WaveQuestion.own:type_name -> syncagent.v1.WaitingValue
+	163, // 160: syncagent.v1.WaveNews.verdict:type_name -> syncagent.v1.WaveVerdict
+	164, // 161: syncagent.v1.WaveNews.passes:type_name -> syncagent.v1.WavePass
+	182, // 162: syncagent.v1.WaveVerdict.obstacle:type_name -> syncagent.v1.WaveObstacle
+	39,  // 163: syncagent.v1.WaveVerdict.reason:type_name -> syncagent.v1.Reason
+	165, // 164: syncagent.v1.WavePass.signatures:type_name -> syncagent.v1.WaveSignature
+	168, // 165: syncagent.v1.ErasurePlanResponse.paths:type_name -> syncagent.v1.PlannedErasure
+	23,  // 166: syncagent.v1.PlannedErasure.versions:type_name -> syncagent.v1.Entry
+	177, // 167: syncagent.v1.ConfirmErasureRequest.question:type_name -> syncagent.v1.ErasureQuestion
+	175, // 168: syncagent.v1.ConfirmErasureResponse.hosts:type_name -> syncagent.v1.ErasureHost
+	176, // 169: syncagent.v1.ErasureHost.reasons:type_name -> syncagent.v1.ErasureReason
+	219, // 170: syncagent.v1.ErasureAnswer.obstacles:type_name -> syncagent.v1.ErasureAnswer.Obstacle
+	15,  // 171: syncagent.v1.WaveAnswer.kind:type_name -> syncagent.v1.WaveAnswer.Kind
+	182, // 172: syncagent.v1.WaveAnswer.obstacle:type_name -> syncagent.v1.WaveObstacle
+	199, // 173: syncagent.v1.WaveAnswer.behind:type_name -> syncagent.v1.WaitingValue
+	165, // 174: syncagent.v1.WaveAnswer.signature:type_name -> syncagent.v1.WaveSignature
+	162, // 175: syncagent.v1.WaveAnswer.news:type_name -> syncagent.v1.WaveNews
+	42,  // 176: syncagent.v1.WaveAnswer.activity:type_name -> syncagent.v1.MirrorActivity
+	40,  // 177: syncagent.v1.WaveAnswer.uses:type_name -> syncagent.v1.FileUses
+	39,  // 178: syncagent.v1.WaveAnswer.reason:type_name -> syncagent.v1.Reason
+	71,  // 179: syncagent.v1.ReportMirrorRequest.mirror:type_name -> syncagent.v1.Mirror
+	73,  // 180: syncagent.v1.ReportMirrorRequest.triggers:type_name -> syncagent.v1.Trigger
+	208, // 181: syncagent.v1.ReportMirrorRequest.answers:type_name -> syncagent.v1.MirrorAnswer
+	206, // 182: syncagent.v1.ReportMirrorRequest.result:type_name -> syncagent.v1.MirrorResult
+	199, // 183: syncagent.v1.ReportMirrorRequest.waiting:type_name -> syncagent.v1.WaitingValue
+	199, // 184: syncagent.v1.ReportMirrorRequest.refused:type_name -> syncagent.v1.WaitingValue
+	189, // 185: syncagent.v1.ReportMirrorRequest.prepare:type_name -> syncagent.v1.MirrorPreparation
+	199, // 186: syncagent.v1.ReportMirrorRequest.behind:type_name -> syncagent.v1.WaitingValue
+	186, // 187: syncagent.v1.ReportMirrorRequest.state:type_name -> syncagent.v1.MirrorState
+	185, // 188: syncagent.v1.ReportMirrorRequest.held_files:type_name -> syncagent.v1.HeldFiles
+	184, // 189: syncagent.v1.ReportMirrorRequest.trial_stops:type_name -> syncagent.v1.TrialStops
+	220, // 190: syncagent.v1.TrialStops.services:type_name -> syncagent.v1.TrialStops.Service
+	221, // 191: syncagent.v1.HeldFiles.services:type_name -> syncagent.v1.HeldFiles.Service
+	188, // 192: syncagent.v1.MirrorState.faults:type_name -> syncagent.v1.MirrorFault
+	72,  // 193: syncagent.v1.MirrorState.last:type_name -> syncagent.v1.Verdict
+	72,  // 194: syncagent.v1.MirrorState.unsettled:type_name -> syncagent.v1.Verdict
+	199, // 195: syncagent.v1.MirrorState.waiting_aside:type_name -> syncagent.v1.WaitingValue
+	199, // 196: syncagent.v1.MirrorState.unrendered:type_name -> syncagent.v1.WaitingValue
+	187, // 197: syncagent.v1.MirrorState.paces:type_name -> syncagent.v1.WavePace
+	198, // 198: syncagent.v1.MirrorPreparation.missing:type_name -> syncagent.v1.ListedValue
+	195, // 199: syncagent.v1.MirrorPreparation.conflicts:type_name -> syncagent.v1.ConflictQuestion
+	192, // 200: syncagent.v1.MirrorPreparation.lock:type_name -> syncagent.v1.LockRequest
+	190, // 201: syncagent.v1.MirrorPreparation.parts:type_name -> syncagent.v1.PartsQuestion
+	16,  // 202: syncagent.v1.LockRequest.need:type_name -> syncagent.v1.LockRequest.Need
+	193, // 203: syncagent.v1.LockRequest.purpose:type_name -> syncagent.v1.LockPurpose
+	199, // 204: syncagent.v1.LockPurpose.values:type_name -> syncagent.v1.WaitingValue
+	39,  // 205: syncagent.v1.LockAnswer.reason:type_name -> syncagent.v1.Reason
+	197, // 206: syncagent.v1.ConflictQuestion.found:type_name -> syncagent.v1.Conflict
+	197, // 207: syncagent.v1.ConflictQuestion.saved:type_name -> syncagent.v1.Conflict
+	197, // 208: syncagent.v1.ConflictAnswer.open:type_name -> syncagent.v1.Conflict
+	199, // 209: syncagent.v1.MirrorTurn.released:type_name -> syncagent.v1.WaitingValue
+	39,  // 210: syncagent.v1.MirrorTurn.reason:type_name -> syncagent.v1.Reason
+	207, // 211: syncagent.v1.ReportMirrorResponse.questions:type_name -> syncagent.v1.MirrorQuestion
+	202, // 212: syncagent.v1.ReportMirrorResponse.command:type_name -> syncagent.v1.MirrorCommand
+	200, // 213: syncagent.v1.ReportMirrorResponse.turn:type_name -> syncagent.v1.MirrorTurn
+	199, // 214: syncagent.v1.ReportMirrorResponse.behind:type_name -> syncagent.v1.WaitingValue
+	198, // 215: syncagent.v1.ReportMirrorResponse.kept:type_name -> syncagent.v1.ListedValue
+	196, // 216: syncagent.v1.ReportMirrorResponse.conflicts:type_name -> syncagent.v1.ConflictAnswer
+	200, // 217: syncagent.v1.ReportMirrorResponse.turn_aside:type_name -> syncagent.v1.MirrorTurn
+	199, // 218: syncagent.v1.ReportMirrorResponse.lifted:type_name -> syncagent.v1.WaitingValue
+	194, // 219: syncagent.v1.ReportMirrorResponse.lock:type_name -> syncagent.v1.LockAnswer
+	191, // 220: syncagent.v1.ReportMirrorResponse.parts:type_name -> syncagent.v1.PartsAnswer
+	80,  // 221: syncagent.v1.MirrorCommand.start_anew:type_name -> syncagent.v1.ResetMirrorRequest
+	203, // 222: syncagent.v1.MirrorCommand.copies:type_name -> syncagent.v1.MirrorCopiesQuestion
+	199, // 223: syncagent.v1.MirrorCopies.uses:type_name -> syncagent.v1.WaitingValue
+	83,  // 224: syncagent.v1.MirrorHolds.holds:type_name -> syncagent.v1.MirrorHold
+	81,  // 225: syncagent.v1.MirrorResult.start_anew:type_name -> syncagent.v1.ResetMirrorResponse
+	130, // 226: syncagent.v1.MirrorResult.error:type_name -> syncagent.v1.ErrorInfo
+	205, // 227: syncagent.v1.MirrorResult.holds:type_name -> syncagent.v1.MirrorHolds
+	204, // 228: syncagent.v1.MirrorResult.copies:type_name -> syncagent.v1.MirrorCopies
+	72,  // 229: syncagent.v1.MirrorAnswer.verdict:type_name -> syncagent.v1.Verdict
+	72,  // 230: syncagent.v1.MirrorAnswer.next:type_name -> syncagent.v1.Verdict
+	39,  // 231: syncagent.v1.MirrorAnswer.reason:type_name -> syncagent.v1.Reason
+	211, // 232: syncagent.v1.WaitingResponse.hosts:type_name -> syncagent.v1.WaitingHost
+	222, // 233: syncagent.v1.WaitingHost.since:type_name -> google.protobuf.Timestamp
+	23,  // 234: syncagent.v1.KnownResponse.Answer.deleted:type_name -> syncagent.v1.Entry
+	222, // 235: syncagent.v1.KnownResponse.Answer.expires:type_name -> google.protobuf.Timestamp
+	222, // 236: syncagent.v1.KnownResponse.Answer.renewed:type_name -> google.protobuf.Timestamp
+	224, // 237: syncagent.v1.rule:extendee -> google.protobuf.MethodOptions
+	17,  // 238: syncagent.v1.rule:type_name -> syncagent.v1.Rule
+	24,  // 239: syncagent.v1.KV.Put:input_type -> syncagent.v1.PutRequest
+	51,  // 240: syncagent.v1.KV.Get:input_type -> syncagent.v1.GetRequest
+	53,  // 241: syncagent.v1.KV.List:input_type -> syncagent.v1.ListRequest
+	56,  // 242: syncagent.v1.KV.Count:input_type -> syncagent.v1.CountRequest
+	25,  // 243: syncagent.v1.KV.Delete:input_type -> syncagent.v1.DeleteRequest
+	27,  // 244: syncagent.v1.KV.Batch:input_type -> syncagent.v1.BatchRequest
+	58,  // 245: syncagent.v1.KV.Watch:input_type -> syncagent.v1.WatchRequest
+	32,  // 246: syncagent.v1.KV.History:input_type -> syncagent.v1.HistoryRequest
+	36,  // 247: syncagent.v1.KV.Wait:input_type -> syncagent.v1.WaitRequest
+	45,  // 248: syncagent.v1.KV.Restore:input_type -> syncagent.v1.RestoreRequest
+	46,  // 249: syncagent.v1.KV.Clock:input_type -> syncagent.v1.ClockRequest
+	49,  // 250: syncagent.v1.KV.Relay:input_type -> syncagent.v1.RelayRequest
+	134, // 251: syncagent.v1.KV.Upload:input_type -> syncagent.v1.UploadRequest
+	136, // 252: syncagent.v1.KV.Download:input_type -> syncagent.v1.DownloadRequest
+	43,  // 253: syncagent.v1.KV.Rollout:input_type -> syncagent.v1.RolloutRequest
+	34,  // 254: syncagent.v1.KV.Known:input_type -> syncagent.v1.KnownRequest
+	61,  // 255: syncagent.v1.Agent.Status:input_type -> syncagent.v1.StatusRequest
+	74,  // 256: syncagent.v1.Agent.Peers:input_type -> syncagent.v1.PeersRequest
+	76,  // 257: syncagent.v1.Agent.PausePeers:input_type -> syncagent.v1.PausePeersRequest
+	78,  // 258: syncagent.v1.Agent.ResumePeers:input_type -> syncagent.v1.ResumePeersRequest
+	85,  // 259: syncagent.v1.Agent.ID:input_type -> syncagent.v1.IDRequest
+	89,  // 260: syncagent.v1.Agent.Reload:input_type -> syncagent.v1.ReloadRequest
+	82,  // 261: syncagent.v1.Agent.ConfirmMirror:input_type -> syncagent.v1.ConfirmMirrorRequest
+	131, // 262: syncagent.v1.Agent.Compare:input_type -> syncagent.v1.CompareRequest
+	91,  // 263: syncagent.v1.Agent.Scrub:input_type -> syncagent.v1.ScrubRequest
+	93,  // 264: syncagent.v1.Agent.ResetClock:input_type -> syncagent.v1.ResetClockRequest
+	95,  // 265: syncagent.v1.Agent.Backup:input_type -> syncagent.v1.BackupRequest
+	80,  // 266: syncagent.v1.Mirrors.ResetMirror:input_type -> syncagent.v1.ResetMirrorRequest
+	183, // 267: syncagent.v1.Mirrors.ReportMirror:input_type -> syncagent.v1.ReportMirrorRequest
+	29,  // 268: syncagent.v1.Writes.Many:input_type -> syncagent.v1.ManyRequest
+	64,  // 269: syncagent.v1.Storage.Compact:input_type -> syncagent.v1.CompactRequest
+	66,  // 270: syncagent.v1.Work.Progress:input_type -> syncagent.v1.ProgressRequest
+	138, // 271: syncagent.v1.Fleet.Hosts:input_type -> syncagent.v1.HostsRequest
+	209, // 272: syncagent.v1.Fleet.Waiting:input_type -> syncagent.v1.WaitingRequest
+	119, // 273: syncagent.v1.Registrations.Declare:input_type -> syncagent.v1.DeclareRequest
+	121, // 274: syncagent.v1.Registrations.Beat:input_type -> syncagent.v1.BeatRequest
+	123, // 275: syncagent.v1.Registrations.AwaitResume:input_type -> syncagent.v1.AwaitResumeRequest
+	125, // 276: syncagent.v1.Registrations.Pause:input_type -> syncagent.v1.PauseRequest
+	126, // 277: syncagent.v1.Registrations.Resume:input_type -> syncagent.v1.ResumeRequest
+	87,  // 278: syncagent.v1.Membership.Leave:input_type -> syncagent.v1.LeaveRequest
+	97,  // 279: syncagent.v1.Policy.Show:input_type -> syncagent.v1.ShowRequest
+	103, // 280: syncagent.v1.Policy.Apply:input_type -> syncagent.v1.ApplyRequest
+	105, // 281: syncagent.v1.Policy.Log:input_type -> syncagent.v1.LogRequest
+	108, // 282: syncagent.v1.Policy.Preview:input_type -> syncagent.v1.PreviewRequest
+	127, // 283: syncagent.v1.Policy.Written:input_type -> syncagent.v1.WrittenRequest
+	166, // 284: syncagent.v1.Erasures.Plan:input_type -> syncagent.v1.ErasurePlanRequest
+	169, // 285: syncagent.v1.Erasures.Publish:input_type -> syncagent.v1.PublishOrderRequest
+	171, // 286: syncagent.v1.Erasures.Orders:input_type -> syncagent.v1.OrdersRequest
+	173, // 287: syncagent.v1.Erasures.Confirm:input_type -> syncagent.v1.ConfirmErasureRequest
+	18,  // 288: syncagent.v1.Changes.Log:input_type -> syncagent.v1.ChangesRequest
+	28,  // 289: syncagent.v1.KV.Put:output_type -> syncagent.v1.WriteResponse
+	52,  // 290: syncagent.v1.KV.Get:output_type -> syncagent.v1.GetResponse
+	55,  // 291: syncagent.v1.KV.List:output_type -> syncagent.v1.ListResponse
+	57,  // 292: syncagent.v1.KV.Count:output_type -> syncagent.v1.CountResponse
+	28,  // 293: syncagent.v1.KV.Delete:output_type -> syncagent.v1.WriteResponse
+	28,  // 294: syncagent.v1.KV.Batch:output_type -> syncagent.v1.WriteResponse
+	59,  // 295: syncagent.v1.KV.Watch:output_type -> syncagent.v1.WatchResponse
+	33,  // 296: syncagent.v1.KV.History:output_type -> syncagent.v1.HistoryResponse
+	37,  // 297: syncagent.v1.KV.Wait:output_type -> syncagent.v1.WaitResponse
+	28,  // 298: syncagent.v1.KV.Restore:output_type -> syncagent.v1.WriteResponse
+	47,  // 299: syncagent.v1.KV.Clock:output_type -> syncagent.v1.ClockResponse
+	28,  // 300: syncagent.v1.KV.Relay:output_type -> syncagent.v1.WriteResponse
+	28,  // 301: syncagent.v1.KV.Upload:output_type -> syncagent.v1.WriteResponse
+	137, // 302: syncagent.v1.KV.Download:output_type -> syncagent.v1.DownloadResponse
+	44,  // 303: syncagent.v1.KV.Rollout:output_type -> syncagent.v1.RolloutResponse
+	35,  // 304: syncagent.v1.KV.Known:output_type -> syncagent.v1.KnownResponse
+	62,  // 305: syncagent.v1.Agent.Status:output_type -> syncagent.v1.StatusResponse
+	75,  // 306: syncagent.v1.Agent.Peers:output_type -> syncagent.v1.PeersResponse
+	77,  // 307: syncagent.v1.Agent.PausePeers:output_type -> syncagent.v1.PausePeersResponse
+	79,  // 308: syncagent.v1.Agent.ResumePeers:output_type -> syncagent.v1.ResumePeersResponse
+	86,  // 309: syncagent.v1.Agent.ID:output_type -> syncagent.v1.IDResponse
+	90,  // 310: syncagent.v1.Agent.Reload:output_type -> syncagent.v1.ReloadResponse
+	84,  // 311: syncagent.v1.Agent.ConfirmMirror:output_type -> syncagent.v1.ConfirmMirrorResponse
+	132, // 312: syncagent.v1.Agent.Compare:output_type -> syncagent.v1.CompareResponse
+	92,  // 313: syncagent.v1.Agent.Scrub:output_type -> syncagent.v1.ScrubResponse
+	94,  // 314: syncagent.v1.Agent.ResetClock:output_type -> syncagent.v1.ResetClockResponse
+	96,  // 315: syncagent.v1.Agent.Backup:output_type -> syncagent.v1.BackupResponse
+	81,  // 316: syncagent.v1.Mirrors.ResetMirror:output_type -> syncagent.v1.ResetMirrorResponse
+	201, // 317: syncagent.v1.Mirrors.ReportMirror:output_type -> syncagent.v1.ReportMirrorResponse
+	30,  // 318: syncagent.v1.Writes.Many:output_type -> syncagent.v1.ManyResponse
+	65,  // 319: syncagent.v1.Storage.Compact:output_type -> syncagent.v1.CompactResponse
+	67,  // 320: syncagent.v1.Work.Progress:output_type -> syncagent.v1.ProgressResponse
+	139, // 321: syncagent.v1.Fleet.Hosts:output_type -> syncagent.v1.HostsResponse
+	210, // 322: syncagent.v1.Fleet.Waiting:output_type -> syncagent.v1.WaitingResponse
+	120, // 323: syncagent.v1.Registrations.Declare:output_type -> syncagent.v1.RegistrationsResponse
+	122, // 324: syncagent.v1.Registrations.Beat:output_type -> syncagent.v1.BeatResponse
+	124, // 325: syncagent.v1.Registrations.AwaitResume:output_type -> syncagent.v1.AwaitResumeResponse
+	120, // 326: syncagent.v1.Registrations.Pause:output_type -> syncagent.v1.RegistrationsResponse
+	120, // 327: syncagent.v1.Registrations.Resume:output_type -> syncagent.v1.RegistrationsResponse
+	88,  // 328: syncagent.v1.Membership.Leave:output_type -> syncagent.v1.LeaveResponse
+	98,  // 329: syncagent.v1.Policy.Show:output_type -> syncagent.v1.ShowResponse
+	104, // 330: syncagent.v1.Policy.Apply:output_type -> syncagent.v1.ApplyResponse
+	106, // 331: syncagent.v1.Policy.Log:output_type -> syncagent.v1.LogResponse
+	109, // 332: syncagent.v1.Policy.Preview:output_type -> syncagent.v1.PreviewResponse
+	128, // 333: syncagent.v1.Policy.Written:output_type -> syncagent.v1.WrittenResponse
+	167, // 334: syncagent.v1.Erasures.Plan:output_type -> syncagent.v1.ErasurePlanResponse
+	170, // 335: syncagent.v1.Erasures.Publish:output_type -> syncagent.v1.PublishOrderResponse
+	172, // 336: syncagent.v1.Erasures.Orders:output_type -> syncagent.v1.OrdersResponse
+	174, // 337: syncagent.v1.Erasures.Confirm:output_type -> syncagent.v1.ConfirmErasureResponse
+	19,  // 338: syncagent.v1.Changes.Log:output_type -> syncagent.v1.ChangesResponse
+	289, // [289:339] is the sub-list for method output_type
+	239, // [239:289] is the sub-list for method input_type
+	238, // [238:239] is the sub-list for extension type_name
+	237, // [237:238] is the sub-list for extension extendee
+	0,   // [0:237] is the sub-list for field type_name
 }
 
 func init() { file_agent_api_v1_syncagent_proto_init() }
@@ -18997,26 +19624,26 @@ func file_agent_api_v1_syncagent_proto_init() {
 	if File_agent_api_v1_syncagent_proto != nil {
 		return
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[1].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[2].OneofWrappers = []any{
+	file_agent_api_v1_syncagent_proto_msgTypes[6].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[7].OneofWrappers = []any{
 		(*PutRequest_Expires)(nil),
 		(*PutRequest_Ttl)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[4].OneofWrappers = []any{
+	file_agent_api_v1_syncagent_proto_msgTypes[9].OneofWrappers = []any{
 		(*Op_Put)(nil),
 		(*Op_Delete)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[9].OneofWrappers = []any{
+	file_agent_api_v1_syncagent_proto_msgTypes[14].OneofWrappers = []any{
 		(*WriteResult_Written)(nil),
 		(*WriteResult_Error)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[16].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[26].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[21].OneofWrappers = []any{}
 	file_agent_api_v1_syncagent_proto_msgTypes[31].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[48].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[51].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[112].OneofWrappers = []any{}
-	file_agent_api_v1_syncagent_proto_msgTypes[122].OneofWrappers = []any{
+	file_agent_api_v1_syncagent_proto_msgTypes[36].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[53].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[56].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[117].OneofWrappers = []any{}
+	file_agent_api_v1_syncagent_proto_msgTypes[127].OneofWrappers = []any{
 		(*HostQuestion_Change)(nil),
 		(*HostQuestion_Writes)(nil),
 		(*HostQuestion_Fill)(nil),
@@ -19030,7 +19657,7 @@ func file_agent_api_v1_syncagent_proto_init() {
 		(*HostQuestion_Shutdown)(nil),
 		(*HostQuestion_Left)(nil),
 	}
-	file_agent_api_v1_syncagent_proto_msgTypes[123].OneofWrappers = []any{
+	file_agent_api_v1_syncagent_proto_msgTypes[128].OneofWrappers = []any{
 		(*HostAnswer_None_)(nil),
 		(*HostAnswer_Change)(nil),
 		(*HostAnswer_Writes)(nil),
@@ -19047,9 +19674,9 @@ func file_agent_api_v1_syncagent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_api_v1_syncagent_proto_rawDesc), len(file_agent_api_v1_syncagent_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   200,
+			NumMessages:   205,
 			NumExtensions: 1,
-			NumServices:   11,
+			NumServices:   12,
 		},
 		GoTypes:           file_agent_api_v1_syncagent_proto_goTypes,
 		DependencyIndexes: file_agent_api_v1_syncagent_proto_depIdxs,

@@ -154,5 +154,6 @@ func (t *Turn) dropSlot(s *view.Slot) error {
 		p.slots = slices.DeleteFunc(p.slots, func(o *view.Slot) bool { return o.Version == s.Version })
 	}
 	t.rows.Delete(schema.SlotKey(key, s.Version))
+	t.loop.Newest.Remove(s)
 	return nil
 }

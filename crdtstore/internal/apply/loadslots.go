@@ -57,6 +57,7 @@ type slotScan struct {
 	slots []*view.Slot // of it, as far as they decide what is missing: a path may have millions
 
 	written writtenScan
+	below   view.Slot // the last slot, with a copy of its Data
 }
 
 func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
@@ -65,6 +66,7 @@ func (c *slotScan) add(_ []byte, s *view.Slot) (more bool, err error) {
 		c.endPath()
 		c.key = s.PathKey()
 	}
+	c.noteNewest(s)
 	l.known.add(c.key)
 	l.countOrderSlot(s, 1)
 	if err := c.turn.erased.Note(s); err != nil {

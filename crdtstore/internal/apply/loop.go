@@ -29,6 +29,7 @@ import (
 	"syncagent/crdtstore/internal/feed"
 	"syncagent/crdtstore/internal/incoming"
 	"syncagent/crdtstore/internal/missing"
+	"syncagent/crdtstore/internal/newest"
 	"syncagent/crdtstore/internal/policies"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/erasure"
@@ -122,6 +123,8 @@ type Loop struct {
 	rewrites rewrites      // see rewrite.go
 
 	shared atomic.Pointer[[]record.Tag] // see NoteLateBelow
+
+	Newest newest.Index // for all goroutines
 
 	// The end of the change feed, for all goroutines.
 	Recent      feed.Recent

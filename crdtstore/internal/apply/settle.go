@@ -261,6 +261,7 @@ func (t *Turn) finishPath(p *pathState) error {
 		}
 		t.rows.Set(schema.SlotKey(p.key, s.Version), s.Encode())
 		s.Changed = false
+		t.loop.Newest.Note(s, t.contentBelow(p, s))
 	}
 	t.loop.Wants.Update(p.key, t.missingSlots(p.result.Wants, path))
 	t.noteLost(p)

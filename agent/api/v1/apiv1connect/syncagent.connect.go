@@ -48,6 +48,8 @@ const (
 	PolicyName = "syncagent.v1.Policy"
 	// ErasuresName is the fully-qualified name of the Erasures service.
 	ErasuresName = "syncagent.v1.Erasures"
+	// ChangesName is the fully-qualified name of the Changes service.
+	ChangesName = "syncagent.v1.Changes"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -157,6 +159,8 @@ const (
 	ErasuresOrdersProcedure = "/syncagent.v1.Erasures/Orders"
 	// ErasuresConfirmProcedure is the fully-qualified name of the Erasures's Confirm RPC.
 	ErasuresConfirmProcedure = "/syncagent.v1.Erasures/Confirm"
+	// ChangesLogProcedure is the fully-qualified name of the Changes's Log RPC.
+	ChangesLogProcedure = "/syncagent.v1.Changes/Log"
 )
 
 // KVClient is a client for the syncagent.v1.KV service.
@@ -2045,4 +2049,76 @@ func (UnimplementedErasuresHandler) Orders(context.Context, *connect.Request[v1.
 
 func (UnimplementedErasuresHandler) Confirm(context.Context, *connect.Request[v1.ConfirmErasureRequest]) (*connect.Response[v1.ConfirmErasureResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Erasures.Confirm is not implemented"))
+}
+
+// ChangesClient is a client for the syncagent.v1.Changes service.
+type ChangesClient interface {
+	// Log streams the changes that the caller may read, the newest first, or one change with all its versions.
+	Log(context.Context, *connect.Request[v1.ChangesRequest]) (*connect.ServerStreamForClient[v1.ChangesResponse], error)
+}
+
+// NewChangesClient constructs a client for the syncagent.v1.Changes service. By default, it uses
+// the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
+// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
+// connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewChangesClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ChangesClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	changesMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Changes").Methods()
+	return &changesClient{
+		log: connect.NewClient[v1.ChangesRequest, v1.ChangesResponse](
+			httpClient,
+			baseURL+ChangesLogProcedure,
+			connect.WithSchema(changesMethods.ByName("Log")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// changesClient implements ChangesClient.
+type changesClient struct {
+	log *connect.Client[v1.ChangesRequest, v1.ChangesResponse]
+}
+
+// Log calls syncagent.v1.Changes.Log.
+func (c *changesClient) Log(ctx context.Context, req *connect.Request[v1.ChangesRequest]) (*connect.ServerStreamForClient[v1.ChangesResponse], error) {
+	return c.log.CallServerStream(ctx, req)
+}
+
+// ChangesHandler is an implementation of the syncagent.v1.Changes service.
+type ChangesHandler interface {
+	// Log streams the changes that the caller may read, the newest first, or one change with all its versions.
+	Log(context.Context, *connect.Request[v1.ChangesRequest], *connect.ServerStream[v1.ChangesResponse]) error
+}
+
+// NewChangesHandler builds an HTTP handler from the service implementation. It returns the path on
+// which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewChangesHandler(svc ChangesHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	changesMethods := v1.File_agent_api_v1_syncagent_proto.Services().ByName("Changes").Methods()
+	changesLogHandler := connect.NewServerStreamHandler(
+		ChangesLogProcedure,
+		svc.Log,
+		connect.WithSchema(changesMethods.ByName("Log")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/syncagent.v1.Changes/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case ChangesLogProcedure:
+			changesLogHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedChangesHandler returns CodeUnimplemented from all methods.
+type UnimplementedChangesHandler struct{}
+
+func (UnimplementedChangesHandler) Log(context.Context, *connect.Request[v1.ChangesRequest], *connect.ServerStream[v1.ChangesResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("syncagent.v1.Changes.Log is not implemented"))
 }

@@ -14,10 +14,10 @@ import (
 	"syncagent/agent/api"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/deployrecord"
 )
 
 type applyOptions struct {

@@ -9,9 +9,9 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/importer"
-	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/servicesedit"
+	"syncagent/internal/deployrecord"
 	"syncagent/internal/record"
 )
 

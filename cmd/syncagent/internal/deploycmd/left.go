@@ -9,7 +9,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/deployrecord"
+	"syncagent/internal/deployrecord"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
 )

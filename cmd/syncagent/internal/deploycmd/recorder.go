@@ -3,19 +3,21 @@ package deploycmd
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/agent/client"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/deployrecord"
 	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/deployrecord"
 	"syncagent/internal/record"
 )
 
@@ -103,11 +105,12 @@ func (r *recorder) overtaken() error {
 }
 
 // signedPolicy adds a policy to the record.
-func (r *recorder) signedPolicy(ctx context.Context, serial uint64) error {
-	if slices.Contains(r.record.Policies, serial) {
+func (r *recorder) signedPolicy(ctx context.Context, policy *acl.Signed) error {
+	if slices.Contains(r.record.Policies, policy.Serial) {
 		return nil
 	}
-	r.record.Policies = append(r.record.Policies, serial)
+	r.record.Policies = append(r.record.Policies, policy.Serial)
+	r.record.PolicyHashes = append(r.record.PolicyHashes, hex.EncodeToString(policy.Hash[:]))
 	r.outdated = true
 	entry, err := readEntry(ctx, r.env, r.name.Latest())
 	if err == nil && writeOf(entry.GetVersion()).Compare(r.seen) < 0 { // the policy has made the last record void, which no rival does

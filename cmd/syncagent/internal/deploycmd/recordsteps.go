@@ -8,7 +8,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/client"
-	"syncagent/cmd/syncagent/internal/deployrecord"
+	"syncagent/internal/deployrecord"
 	"syncagent/internal/sys/pause"
 )
 
@@ -100,5 +100,5 @@ func (d *deploy) recordPolicy(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.recorder.signedPolicy(ctx, d.policy.Serial())
+	return d.recorder.signedPolicy(ctx, d.policy.Last())
 }

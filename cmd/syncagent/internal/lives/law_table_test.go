@@ -256,6 +256,7 @@ var table = []row{
 	{of: "Mirrors.ReportMirror", request: `{"id":"$CLIENT","revision":8,"mirror":{"name":"$CLIENT","prefix":"$P","dir":"$D/out","mode":"pull","state":"ok"}}`,
 		promise: "status lists the mirror", atOnce: sees("subject", "status -o json", prints("$D/out"))},
 	{of: "Storage.Compact", request: `{}`, promise: "no value changes", effect: unchanged},
+	{of: "Changes.Log", request: `{"prefix":"$P/pub"}`, promise: "no value changes", effect: unchanged},
 	{of: "Erasures.Plan", request: `{"path":"$P/sec/b"}`, promise: "it erases nothing", effect: unchanged, atOnce: notErased},
 	{of: "Erasures.Publish", line: erasesOld, promise: "all hosts erase the old version", remote: true, inEnd: oldIsErased},
 	{of: "Erasures.Confirm", line: erasesOld, promise: "a host that confirms lacks the old version", remote: true, atOnce: oldIsErased},

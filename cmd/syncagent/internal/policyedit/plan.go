@@ -126,10 +126,10 @@ func (plan *Plan) CheckLosses(ctx context.Context, env *cli.Env) (deletes []stri
 // Signed reports whether the plan has put a policy in force, even if that step has failed afterwards.
 func (plan *Plan) Signed() bool { return plan.signed != nil }
 
-// Serial returns that of the last policy that the plan has put in force. Signed must be true.
-func (plan *Plan) Serial() uint64 {
+// Last returns the last policy that the plan has put in force. Signed must be true.
+func (plan *Plan) Last() *acl.Signed {
 	signed, _ := acl.ParseSigned(plan.signed) // the agent has parsed it
-	return signed.Serial
+	return signed
 }
 
 // Unfinished reports whether Begin leaves something for Finish. The plan may be nil.

@@ -39,6 +39,12 @@ type Record struct {
 	WritesOmitted int      `json:"writes_omitted,omitzero"` // those beyond the limit
 	ValuesFollow  bool     `json:"values_follow,omitzero"`  // the run had more values to put after it stored this record
 
+	PolicyHashes []string `json:"policy_hashes,omitempty"` // of Policies: the texts of a fork have the same serials
+
+	// A run of undo sets these.
+	Undoes string `json:"undoes,omitempty"` // the ID of the change that it takes back
+	Redo   bool   `json:"redo,omitzero"`    // that change was an undo, so its content returns
+
 	Lineage Lineage `json:"lineage,omitzero"`
 }
 
@@ -59,6 +65,12 @@ func (f Files) With(next Files) Files {
 	}
 	return f
 }
+
+// The parts that a Write can have.
+const (
+	PartValues   = "values"
+	PartServices = "services"
+)
 
 // Write is one atomic write of a run.
 type Write struct {
@@ -104,6 +116,9 @@ func Decode(value []byte) (Record, error) {
 	}
 	if r.Format > format {
 		return Record{}, fmt.Errorf("it has the format %d of a later release", r.Format)
+	}
+	if notHex(r.Undoes) || slices.ContainsFunc(r.PolicyHashes, notHex) {
+		return Record{}, errors.New("it has an invalid ID")
 	}
 	if notHex(r.Commit) || notHex(r.Lineage.Commit) || slices.ContainsFunc(r.Lineage.Ancestors, notHex) || slices.ContainsFunc(r.Lineage.Deploys, notHex) {
 		return Record{}, errors.New("it has an invalid commit ID")

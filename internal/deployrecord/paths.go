@@ -65,6 +65,16 @@ func (n Name) By(author string) string { return n.Prefix() + "/by/" + author }
 // Run is the path of the record of one run, which expires after Lifetime.
 func (n Name) Run(id string) string { return n.Prefix() + "/runs/" + id }
 
+// NoDeploy is the name under which undo records that it has taken back any other change than a deploy. ParseName refuses it.
+const NoDeploy Name = ".undo"
+
+// NameOfRun returns the name in a path that Run has made; false for any other path.
+func NameOfRun(at string) (Name, bool) {
+	rest, below := strings.CutPrefix(at, Root+"/")
+	segments := strings.Split(rest, "/")
+	return Name(segments[0]), below && len(segments) == 3 && segments[1] == "runs"
+}
+
 // RunID returns an ID that sorts by the start of its run. The random number tells runs of the same second apart.
 func RunID(start time.Time, random uint32) string {
 	return fmt.Sprintf("%s-%08x", start.UTC().Format("20060102T150405Z"), random)

@@ -1,0 +1,261 @@
+package changelog
+
+import (
+	"encoding/hex"
+	"slices"
+	"time"
+
+	"syncagent/acl"
+	"syncagent/agent/api"
+	"syncagent/crdtstore"
+	"syncagent/internal/deployrecord"
+	"syncagent/internal/record"
+)
+
+// longestRun is how long before its record a run may have written. It bounds the work that a forged record can cause.
+const longestRun = 24 * time.Hour
+
+// run is the record of a run, with the writes and policies that it claims.
+type run struct {
+	deployrecord.Record
+	path     string
+	name     deployrecord.Name
+	holder   record.Version   // the write that has this record
+	writes   []record.Version // those of values come first, each part in the order of the run
+	policies []record.ID
+}
+
+// runIn returns the record that a write holds, or nil.
+func (l *Log) runIn(w crdtstore.Logged) *run {
+	for _, p := range w.Paths {
+		name, isRun := deployrecord.NameOfRun(p.Path)
+		if !isRun || p.Deleted {
+			continue
+		}
+		item, err := l.Snapshot.Version(p.Path, p.Version)
+		if err != nil {
+			continue // its writes are listed one by one
+		}
+		if decoded, err := deployrecord.Decode(item.Value); err == nil {
+			return newRun(decoded, p.Path, name, w.Version)
+		}
+	}
+	return nil
+}
+
+func newRun(from deployrecord.Record, path string, name deployrecord.Name, holder record.Version) *run {
+	r := &run{Record: from, path: path, name: name, holder: holder}
+	for _, part := range []string{deployrecord.PartValues, deployrecord.PartServices} {
+		for _, w := range from.Writes {
+			v := holder
+			if w.Version != "" {
+				v, _, _ = record.ParseVersion(w.Version) // what is invalid is too old
+				v.Index = 0
+			}
+			if w.Part == part && r.mayHaveMade(v.HLC.Time()) && v.HLC <= holder.HLC {
+				r.writes = append(r.writes, v)
+			}
+		}
+	}
+	for _, text := range from.PolicyHashes {
+		if hash, err := hex.DecodeString(text); err == nil && len(hash) == len(record.ID{}) {
+			r.policies = append(r.policies, record.ID(hash))
+		}
+	}
+	return r
+}
+
+func (r *run) mayHaveMade(at time.Time) bool { return r.holder.HLC.Time().Sub(at) <= longestRun }
+
+// ids returns the IDs of all that the run claims.
+func (r *run) ids() []record.ID {
+	ids := []record.ID{r.holder.Write}
+	for _, v := range r.writes {
+		ids = append(ids, v.Write)
+	}
+	return append(ids, r.policies...)
+}
+
+// signedBy is something that only counts for one author.
+type signedBy[T comparable] struct {
+	author record.PublicKey
+	what   T
+}
+
+// grouper joins writes, which it gets the newest first, and the policies to changes.
+type grouper struct {
+	*Log
+	prefix string
+	own    bool // see Query
+
+	changes []*Change
+	runs    map[signedBy[string]]*Change         // by the path of their record
+	claims  map[signedBy[record.Version]]*Change // the writes that records name, and that have not come yet
+	authors map[record.Version]record.PublicKey  // of the writes that have come
+	oldest  record.HLC                           // of all claims
+
+	visible, paths int // the changes that match, and their paths
+	historyEnds    time.Time
+}
+
+func (l *Log) newGrouper(prefix string, own bool) *grouper {
+	return &grouper{
+		Log: l, prefix: prefix, own: own, oldest: ^record.HLC(0), runs: map[signedBy[string]]*Change{},
+		claims: map[signedBy[record.Version]]*Change{}, authors: map[record.Version]record.PublicKey{},
+	}
+}
+
+// awaits reports whether a change may still get a write of this time.
+func (g *grouper) awaits(at record.HLC) bool { return len(g.claims) > 0 && at >= g.oldest }
+
+func (g *grouper) add(w crdtstore.Logged) error {
+	c := g.changeOf(w)
+	g.authors[w.Version] = w.Author
+	delete(g.claims, signedBy[record.Version]{w.Author, w.Version})
+	c.writes = append(c.writes, w.Version)
+
+	isOwn := func(p crdtstore.LoggedPath) bool { return p.Own || record.Covers(deployrecord.Root, p.Path) }
+	c.own = c.run == nil && !slices.ContainsFunc(w.Paths, func(p crdtstore.LoggedPath) bool { return !isOwn(p) && !p.Renewal })
+	for _, p := range w.Paths {
+		switch {
+		case record.Reserved(p.Path), c.own && !g.own, !c.own && isOwn(p):
+		case !g.Reads(p.Path):
+			c.denied = true
+		case record.Covers(g.prefix, p.Path):
+			g.match(c)
+			g.addPath(c, p)
+		case record.Covers(api.ServicesPrefix, p.Path):
+			g.addPath(c, p)
+		}
+	}
+	for _, u := range w.Unread {
+		g.addUnread(c, u)
+	}
+	if c.run == nil && c.matches {
+		g.changes = append(g.changes, c)
+	}
+	return nil
+}
+
+// changeOf returns the change to which a write belongs.
+func (g *grouper) changeOf(w crdtstore.Logged) *Change {
+	c := &Change{id: w.Version.Write, time: w.Version.HLC.Time(), author: w.Author, run: g.runIn(w)}
+	if c.run == nil {
+		if claimed := g.claims[signedBy[record.Version]{w.Author, w.Version}]; claimed != nil {
+			return claimed
+		}
+		return c
+	}
+	key := signedBy[string]{w.Author, c.run.path}
+	if known := g.runs[key]; known != nil { // a run stores its record after each step
+		return known
+	}
+	g.runs[key] = c
+	g.changes = append(g.changes, c)
+	for _, v := range c.run.writes {
+		g.claims[signedBy[record.Version]{w.Author, v}] = c
+		g.oldest = min(g.oldest, v.HLC)
+	}
+	return c
+}
+
+func (g *grouper) match(c *Change) {
+	if !c.matches {
+		c.matches = true
+		g.visible++
+	}
+}
+
+func (g *grouper) addPath(c *Change, p crdtstore.LoggedPath) {
+	c.paths = append(c.paths, p)
+	g.paths++
+	if p.Dropped != 0 && !p.Renewal && !p.Own {
+		g.endHistory(p.Dropped.Time())
+	}
+}
+
+func (g *grouper) endHistory(at time.Time) {
+	if at.After(g.historyEnds) {
+		g.historyEnds = at
+	}
+}
+
+// addUnread notes a version without a path. A change is whole without the older records of its run, and without the record of an undo
+// that concerns no deploy.
+func (g *grouper) addUnread(c *Change, u crdtstore.Unread) {
+	below := func(prefix string) bool { return slices.Contains(u.Tags, g.Network.TagOf(prefix)) }
+	switch {
+	case below(deployrecord.NoDeploy.Prefix()):
+	case u.Denied:
+		c.denied = true
+	case !below(deployrecord.Root):
+		c.incomplete = true
+	}
+}
+
+// finish adds the policies, and returns the changes that match, the newest first.
+func (g *grouper) finish() []*Change {
+	listsPolicies := g.SeesPolicies && g.prefix == "/"
+	texts := g.Store.PolicyTexts()
+	taken, claimed := g.takenAt(texts), map[record.ID]bool{}
+	for _, c := range slices.Backward(g.changes) { // the first claim counts
+		if c.run == nil {
+			continue
+		}
+		for _, hash := range c.run.policies {
+			if at := taken[hash]; !claimed[hash] && (at.IsZero() || c.run.mayHaveMade(at)) {
+				claimed[hash] = true
+				c.policies = append(c.policies, hash)
+				c.matches = c.matches || listsPolicies
+			}
+		}
+		g.identify(c)
+	}
+	all := slices.DeleteFunc(g.changes, func(c *Change) bool { return !c.matches })
+	if !listsPolicies {
+		return all
+	}
+	for _, text := range texts {
+		hasParent := slices.ContainsFunc(texts, func(other *acl.Signed) bool { return isParent(other, text) })
+		if !hasParent && text.File.HasParent() {
+			g.endHistory(taken[text.Hash])
+		}
+		if !claimed[text.Hash] {
+			signer, _ := text.SignedBy(g.Network, g.Store.Admins().Keys())
+			all = append(all, &Change{id: text.Hash, time: taken[text.Hash], author: signer, policies: []record.ID{text.Hash}})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *Change) int { return b.time.Compare(a.time) })
+	return all
+}
+
+func isParent(parent, of *acl.Signed) bool {
+	return of.File.HasParent() && of.File.Lineage().Parent == parent.Hash
+}
+
+// takenAt returns when this agent took each text. A text has no date, and one that came after its successor gets the time of that.
+func (g *grouper) takenAt(texts []*acl.Signed) map[record.ID]time.Time {
+	taken := map[record.ID]time.Time{}
+	var last time.Time
+	for _, text := range texts {
+		if at := g.Store.PolicyTaken(text.Hash); last.IsZero() || at.Before(last) {
+			last = at
+		}
+		taken[text.Hash] = last
+	}
+	return taken
+}
+
+// identify gives a run the ID of its first write of values. A host that may not read the record lists that write under the same ID.
+func (g *grouper) identify(c *Change) {
+	writes := slices.DeleteFunc(slices.Clone(c.run.writes), func(v record.Version) bool {
+		author, came := g.authors[v]
+		return came && author != c.author
+	})
+	switch {
+	case len(writes) > 0:
+		c.id = writes[0].Write
+	case len(c.policies) > 0:
+		c.id = c.policies[0]
+	}
+}
