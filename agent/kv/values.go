@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -18,7 +17,6 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/ioerr"
-	"syncagent/internal/sys/pause"
 )
 
 // Values over 256 KiB go through the API in pieces: none is ever whole in memory.
@@ -49,10 +47,6 @@ func (s *Service) ReadValue(ctx context.Context, op *crdtstore.Op, r io.Reader) 
 	return nil, err
 }
 
-// resetWait is how long a gRPC upload without a size can be cancelled after its end. To cancel, Node ends a stream and only then resets it.
-// That end is the same frame as the end of a whole value, so no time is long enough, and each such upload pays for it.
-const resetWait = 200 * time.Millisecond
-
 // Upload serves writes of values of any size.
 func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1.UploadRequest]) (*connect.Response[apiv1.WriteResponse], error) {
 	in := &uploadReader{ctx: ctx, stream: stream, limitRead: s.LimitRead}
@@ -71,8 +65,10 @@ func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1
 		err = BadRequest("size: want 0 or more bytes, not %d", first.GetSize())
 	case first.GetRelay() != nil:
 		err = BadRequest("relay is for the last message of an upload; a client that signs begins with a permit")
-	case signed:
+	case signed: // the signed write describes the whole value
 		err = s.permitted(first.GetPermit(), op.Path)
+	case first.Size == nil && stream.Peer().Protocol != connect.ProtocolConnect: // Node cancels with the frame that ends a whole value
+		err = BadRequest("size: over gRPC, the first message must have the size of the value, or a cancelled upload would look complete")
 	default:
 		err = s.CheckWrite(ctx, []crdtstore.Op{op})
 	}
@@ -92,10 +88,6 @@ func (s *Service) Upload(ctx context.Context, stream *connect.ClientStream[apiv1
 		return s.Relay(ctx, connect.NewRequest(in.signed))
 	case in.signed != nil:
 		return nil, BadRequest("the first message brought no permit")
-	}
-	mayBeCut := in.size == nil && stream.Peer().Protocol != connect.ProtocolConnect
-	if mayBeCut && !pause.For(ctx, resetWait) {
-		return nil, ctx.Err()
 	}
 	op.Complete = api.Complete(stream.RequestHeader().Get(api.CompleteHeader), false)
 	return Respond(s.write(ctx, []crdtstore.Op{op}))

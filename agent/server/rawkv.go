@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
@@ -151,12 +152,8 @@ func (s *Server) rawPut(w http.ResponseWriter, r *http.Request, path string) err
 		}
 		put.Mode = new(uint32(m))
 	}
-	if ttl := r.Header.Get("X-Syncagent-TTL"); ttl != "" {
-		d, err := api.ParseDuration(ttl)
-		if err != nil || d <= 0 {
-			return kv.BadRequest("X-Syncagent-TTL: want a duration such as 90s or 7d, not %q", ttl)
-		}
-		put.Expiry = &apiv1.PutRequest_Ttl{Ttl: durationpb.New(d)}
+	if err := setExpiry(put, r.Header); err != nil {
+		return err
 	}
 	op, err := kv.OpOfPut(put, s.service.Now())
 	if err == nil {
@@ -174,6 +171,28 @@ func (s *Server) rawPut(w http.ResponseWriter, r *http.Request, path string) err
 	}
 	defer done()
 	return s.rawWrite(w, r, op)
+}
+
+// setExpiry reads the headers that make a value expire.
+func setExpiry(put *apiv1.PutRequest, h http.Header) error {
+	ttl, expires := h.Get("X-Syncagent-TTL"), h.Get("X-Syncagent-Expires")
+	switch {
+	case ttl != "" && expires != "":
+		return kv.BadRequest("want X-Syncagent-TTL or X-Syncagent-Expires, not both")
+	case ttl != "":
+		d, err := api.ParseDuration(ttl)
+		if err != nil || d <= 0 {
+			return kv.BadRequest("X-Syncagent-TTL: want a duration such as 90s or 7d, not %q", ttl)
+		}
+		put.Expiry = &apiv1.PutRequest_Ttl{Ttl: durationpb.New(d)}
+	case expires != "":
+		at, err := time.Parse(time.RFC3339, expires)
+		if err != nil {
+			return kv.BadRequest("X-Syncagent-Expires: want a time such as 2030-01-31T12:00:00Z, not %q", expires)
+		}
+		put.Expiry = &apiv1.PutRequest_Expires{Expires: timestamppb.New(at)}
+	}
+	return nil
 }
 
 func (s *Server) rawWrite(w http.ResponseWriter, r *http.Request, op crdtstore.Op) error {

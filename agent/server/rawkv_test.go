@@ -141,3 +141,21 @@ func TestRawPathsAreNotCleaned(t *testing.T) {
 		t.Errorf("the store has %d paths", len(s.fake.Items))
 	}
 }
+
+func TestRawPutTakesTheExpiryOfAGet(t *testing.T) {
+	s := startServer(t)
+	at := s.service.Now().Add(time.Hour).UTC().Truncate(time.Second).Format(time.RFC3339)
+	s.do(t, "PUT", "/v1/kv/grant", "v", "X-Syncagent-Expires", at)
+	if r, _ := s.do(t, "GET", "/v1/kv/grant", ""); r.Header.Get("X-Syncagent-Expires") != at {
+		t.Errorf("want the expiry %s: %v", at, r)
+	}
+	for _, headers := range [][]string{
+		{"X-Syncagent-Expires", "tomorrow"},
+		{"X-Syncagent-Expires", "2001-01-01T00:00:00Z"},
+		{"X-Syncagent-Expires", at, "X-Syncagent-TTL", "1h"},
+	} {
+		if r, _ := s.do(t, "PUT", "/v1/kv/bad", "v", headers...); r.StatusCode != 400 {
+			t.Errorf("%q: %v", headers, r.Status)
+		}
+	}
+}

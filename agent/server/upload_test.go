@@ -1,19 +1,14 @@
 package server
 
 import (
-	"context"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 
-	"google.golang.org/protobuf/proto"
+	"connectrpc.com/connect"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
-	"syncagent/agent/server/access"
 )
 
 func TestUploadWithASize(t *testing.T) {
@@ -32,32 +27,16 @@ func TestUploadWithASize(t *testing.T) {
 	}
 }
 
-// Node cancels a stream by ending it, and resets it a moment later. The wait for that must leave room for a short deadline.
-func TestUploadThatIsResetAfterItsEnd(t *testing.T) {
-	message, err := proto.Marshal(&apiv1.UploadRequest{Put: &apiv1.PutRequest{Path: "/x"}, Data: []byte("half")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	body := string(append([]byte{0, 0, 0, 0, byte(len(message))}, message...))
-	for _, reset := range []bool{true, false} {
+// Node cancels a stream by ending it, and resets it some time later. Only the size tells that end from the end of the value.
+func TestUploadOverGRPCNeedsASize(t *testing.T) {
+	for _, size := range []*int64{nil, new(int64(4))} {
 		s := startServer(t)
-		handler := s.fullHandler()
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(access.WithCaller(t.Context(), access.AsAgent("node")))
-			defer cancel()
-			if reset {
-				go func() {
-					synctest.Wait()
-					cancel()
-				}()
-			}
-			r := httptest.NewRequestWithContext(ctx, http.MethodPost, apiv1connect.KVUploadProcedure, strings.NewReader(body))
-			r.Header.Set("Content-Type", "application/grpc")
-			r.Header.Set("Grpc-Timeout", "250m")
-			handler.ServeHTTP(httptest.NewRecorder(), r)
-		})
-		if stored := len(s.fake.Items) > 0; stored == reset {
-			t.Errorf("reset %t, stored %t", reset, stored)
+		stream := apiv1connect.NewKVClient(s.overHTTP2(t), "http://agent", connect.WithGRPC()).Upload(t.Context())
+		_ = stream.Send(&apiv1.UploadRequest{Put: &apiv1.PutRequest{Path: "/x"}, Size: size, Data: []byte("half")}) // the answer has the error
+		_, err := stream.CloseAndReceive()
+		refused := connect.CodeOf(err) == connect.CodeInvalidArgument
+		if stored := len(s.fake.Items) > 0; stored != (size != nil) || stored == refused {
+			t.Errorf("with a size: %t; stored %t, %v", size != nil, stored, err)
 		}
 	}
 }

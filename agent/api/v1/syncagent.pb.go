@@ -10286,8 +10286,8 @@ type UploadRequest struct {
 	Relay *RelayRequest `protobuf:"bytes,3,opt,name=relay,proto3" json:"relay,omitempty"`
 	// In the first message, if the client signs for itself; of put only the path counts then.
 	Permit *UploadPermit `protobuf:"bytes,4,opt,name=permit,proto3" json:"permit,omitempty"`
-	// In the first message: the bytes of the whole value. With more or fewer, nothing is written. Set it if you can: some gRPC libraries
-	// end a stream before they cancel it. Without it, the agent waits 200 ms for such a cancellation, and then stores what it has.
+	// In the first message: the bytes of the whole value. With more or fewer, nothing is written. Over gRPC it is required unless the
+	// client signs: some libraries end a stream before they cancel it, so a part of the value would look complete.
 	Size          *int64 `protobuf:"varint,5,opt,name=size,proto3,oneof" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
