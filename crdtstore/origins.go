@@ -3,6 +3,7 @@ package crdtstore
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/internal/record"
@@ -13,6 +14,35 @@ import (
 func (n *Snapshot) Origins(ctx context.Context, versions []Item) (map[record.ID]record.PublicKey, error) {
 	found := map[record.ID]record.PublicKey{}
 	err := n.findWrites(ctx, versions, func(w *record.Write, origin record.PublicKey) { found[w.ID()] = origin })
+	return found, err
+}
+
+// recentBlocks is how many blocks of a host CameFrom reads. A host asks about a write while it waits for it, so that is among its last.
+const recentBlocks = 1024
+
+// CameFrom reports whether a host has written a version, or has lately published it for a client that signs its own writes.
+func (n *Snapshot) CameFrom(host record.PublicKey, k record.Tag, v record.Version) (found bool, err error) {
+	s, err := n.readSlot(k, v)
+	if err != nil || s == nil {
+		return false, err
+	}
+	if s.Author == host {
+		return true, nil
+	}
+	read := 0
+	err = n.view.Scan(schema.OriginPrefix(host), nil, true, func(key, _ []byte) (bool, error) {
+		_, _, digest, ok := schema.ParseChainKey(key)
+		if !ok {
+			return false, nil // damage is found by others
+		}
+		b, err := schema.ReadBlock(n.view, digest)
+		if err != nil {
+			return false, err
+		}
+		found = slices.ContainsFunc(b.Writes, func(w *record.Write) bool { return w.Author == s.Author && w.ID() == v.Write })
+		read++
+		return !found && read < recentBlocks, nil
+	})
 	return found, err
 }
 

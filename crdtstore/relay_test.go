@@ -54,6 +54,11 @@ func TestRelayOfAClientsWrite(t *testing.T) {
 		if err != nil || len(from) != 1 || from[v.Write] != a.self {
 			t.Errorf("%s: the write came in by %v, %v", s.name, from, err)
 		}
+		for host, want := range map[record.PublicKey]bool{a.self: true, w.Author: true, b.self: false} {
+			if came, err := snap.CameFrom(host, s.network.PathKey("/certs/key"), v); came != want || err != nil {
+				t.Errorf("%s: came from %s: %t, %v", s.name, host, came, err)
+			}
+		}
 		snap.Close()
 	}
 	if a.get("/certs/key") != "-" {

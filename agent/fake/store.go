@@ -281,6 +281,10 @@ func (s *snapshot) History(path string, values bool) (list []crdtstore.Item, err
 	return list, err
 }
 
+func (*snapshot) CameFrom(record.PublicKey, record.Tag, record.Version) (bool, error) {
+	return false, nil
+}
+
 func (s *snapshot) Origins(context.Context, []crdtstore.Item) (map[record.ID]record.PublicKey, error) {
 	return nil, nil // people sign nothing here
 }

@@ -223,6 +223,8 @@ func (h *hostProgress) unmirrored() bool {
 func withoutPaths(fault holdup.Reason, p *acl.Policy) holdup.Reason {
 	_, known := p.KeyOf(fault.Host)
 	switch {
+	case fault.IsZero():
+		return fault
 	case fault.Held && known:
 		return holdup.Reason{Kind: holdup.WaitStopped, Held: true, Host: fault.Host, Withheld: true}
 	case fault.SwitchedOff():
@@ -234,7 +236,7 @@ func withoutPaths(fault holdup.Reason, p *acl.Policy) holdup.Reason {
 // explain adds to the answer to a caller what holds the host up.
 func (h *hostProgress) explain(out *apiv1.HostProgress, c *access.Caller, p *acl.Policy) {
 	fault := h.last.Fault
-	if !fault.IsZero() && !c.Control && !c.MayRead(p, "/") {
+	if !c.Control && !c.MayRead(p, "/") {
 		fault = withoutPaths(fault, p)
 	}
 	waiting, activity := h.explanation(c, p)

@@ -18,7 +18,8 @@ import (
 	"syncagent/internal/record"
 )
 
-// Responder answers the questions of other members. Of paths that the asker may not read, it reveals only whether it holds a version.
+// Responder answers the questions of other members. Of paths that the asker may not read, it reveals only whether it holds a version,
+// and how far it is with the asker's own.
 type Responder struct {
 	Self      record.PublicKey
 	Network   record.NetworkID
@@ -62,11 +63,12 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		return out
 	}
 	mayRead := func(prefix string) bool { return asker == o.Self || rights.MayReadPath(asker, prefix) }
-	readable := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return !mayRead(p.Path) })
+	own := o.ownAmong(asker, list, mayRead)
+	told := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool { return !mayRead(p.Path) && !own[p] })
 	if want == progress.StageTriggered {
-		o.Mirrors.Hurry(readable)
+		o.Mirrors.Hurry(told)
 	} else {
-		o.Mirrors.Ask(readable)
+		o.Mirrors.Ask(told)
 	}
 	snap, err := o.Store.Snapshot()
 	if err != nil {
@@ -78,8 +80,8 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		if record.Reserved(placed.Path) {
 			continue
 		}
-		if !mayRead(placed.Path) {
-			out.Of[i] = o.forWriter(snap, rights, asker, placed)
+		if !mayRead(placed.Path) && !own[placed] {
+			out.Of[i] = o.onlyStored(snap, rights, asker, placed)
 			continue
 		}
 		if asker != o.Self && !rights.MayReadPath(o.Self, placed.Path) {
@@ -90,14 +92,45 @@ func (o Responder) Progress(asker record.PublicKey, list []progress.PathVersion,
 		if err != nil {
 			fault = holdup.Fault("its store cannot be read") // it has an alarm
 		}
+		if own[placed] {
+			reached.Shown = record.Version{}
+			fault = withoutPaths(fault, rights)
+		}
 		out.Of[i], out.Fault = reached, cmp.Or(out.Fault, fault)
 	}
 	return out
 }
 
-// forWriter tells a member that may not read a path whether a version is stored here, and nothing else. It needs that for --wait.
-// The host may have no right to the path at all: it may have relayed the write of a client.
-func (o Responder) forWriter(snap kv.Snapshot, rights *acl.Policy, asker record.PublicKey, placed progress.PathVersion) (r progress.Reached) {
+// ownAmong returns the versions that the asker may not read, but has written or has relayed for a client. It learns as much of them as a
+// caller that may only write.
+func (o Responder) ownAmong(asker record.PublicKey, list []progress.PathVersion, mayRead func(path string) bool) map[progress.PathVersion]bool {
+	rights := o.Store.Policy()
+	hidden := slices.DeleteFunc(slices.Clone(list), func(p progress.PathVersion) bool {
+		return mayRead(p.Path) || record.Reserved(p.Path) || !rights.MayReadPath(o.Self, p.Path)
+	})
+	if len(hidden) == 0 || !rights.Member(asker) {
+		return nil
+	}
+	snap, err := o.Store.Snapshot()
+	if err != nil {
+		return nil // the agent stops
+	}
+	defer snap.Close()
+	own := map[progress.PathVersion]bool{}
+	byWrite := map[record.ID]bool{}
+	for _, p := range hidden {
+		came, known := byWrite[p.Version.Write]
+		if !known {
+			came, _ = snap.CameFrom(asker, o.Network.PathKey(p.Path), p.Version) // a store that cannot be read has an alarm
+			byWrite[p.Version.Write] = came
+		}
+		own[p] = came
+	}
+	return own
+}
+
+// onlyStored tells a member that may not read a path whether a version is stored here, and nothing else.
+func (o Responder) onlyStored(snap kv.Snapshot, rights *acl.Policy, asker record.PublicKey, placed progress.PathVersion) (r progress.Reached) {
 	if !rights.MayReadPath(o.Self, placed.Path) || !rights.Member(asker) {
 		return r
 	}

@@ -79,6 +79,7 @@ type Snapshot interface {
 	Version(path string, v record.Version) (crdtstore.Item, error)
 	History(path string, values bool) ([]crdtstore.Item, error)
 	Origins(ctx context.Context, versions []crdtstore.Item) (map[record.ID]record.PublicKey, error)
+	CameFrom(host record.PublicKey, k record.Tag, v record.Version) (bool, error)
 	FirstWritten(ctx context.Context, versions []crdtstore.Item, prefixes []string) (string, error)
 	Outcome(path string, v record.Version, reads bool) (crdtstore.Outcome, error)
 	Holds(k record.Tag, v record.Version) (bool, error)

@@ -2,6 +2,7 @@ package mirrorset
 
 import (
 	"context"
+	"slices"
 
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
@@ -36,7 +37,20 @@ func (s *Set) AnswerActivity(asker record.PublicKey, q *apiv1.ActivityQuestion) 
 	}
 	answer := s.explain(q.GetPaths(), s.waves.ReadableForAsker(asker))
 	answer.Reason = reasons.Message(shortReason(answer))
+	answer.Activity.Doing = max(answer.GetActivity().GetDoing(), s.doingForWriter(asker, q.GetPaths()))
 	return answer
+}
+
+// doingForWriter says what the mirrors do with the paths that a host may write but not read. Its wait lasts as long as they are busy.
+func (s *Set) doingForWriter(asker record.PublicKey, paths []string) apiv1.MirrorActivity_Doing {
+	rights := s.o.Store.Policy()
+	onlyWrites := func(path string) bool { return rights.MayWritePath(asker, path) && !rights.MayReadPath(asker, path) }
+	invalid := func(path string) bool { return record.CheckPath(path) != nil }
+	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return rights == nil || invalid(path) || !onlyWrites(path) })
+	if len(paths) == 0 {
+		return apiv1.MirrorActivity_DOING_UNSPECIFIED
+	}
+	return s.explain(paths, s.waves.ReadableForAsker(s.o.Store.Self())).GetActivity().GetDoing()
 }
 
 // maxLockText is the limit of each text about a restart lock between hosts, in bytes. It has room for the commands that the text names.

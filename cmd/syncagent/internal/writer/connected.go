@@ -13,7 +13,10 @@ import (
 
 // noteAnswered takes the answer about one part. It fails if --wait connected has left out a host that has answered about an earlier
 // part: that host may have half of the change.
-func (a *awaiting) noteAnswered(r *apiv1.WaitResponse) error {
+func (a *awaiting) noteAnswered(r *apiv1.WaitResponse, question *apiv1.WaitRequest) error {
+	if a.wait.GetConnected() && !question.GetConnected() { // that answer also lists the readers that are off
+		return nil
+	}
 	var lost []string
 	for _, name := range r.GetUnreached() {
 		if slices.Contains(a.answered, name) {
@@ -41,7 +44,7 @@ func (a *awaiting) checkAlone(ctx context.Context, e *expected) error {
 	if !a.wait.GetConnected() || len(a.answered) > 0 {
 		return nil
 	}
-	if !a.needsWitness() {
+	if !a.needsWitness() || (a.mirrored && a.reachesOthers(ctx)) {
 		a.warnUnreached(a.unreached)
 		return nil
 	}
@@ -51,7 +54,17 @@ func (a *awaiting) checkAlone(ctx context.Context, e *expected) error {
 }
 
 // needsWitness reports whether --wait connected fails if the other readers are all off.
-func (w *Writer) needsWitness() bool { return w.plain && (!w.MayBeAlone || w.Written > 0) }
+func (w *Writer) needsWitness() bool {
+	forMirrors := w.plain || w.wait.GetStage() > apiv1.Stage_STAGE_STORED
+	return forMirrors && (!w.MayBeAlone || w.Written > 0)
+}
+
+// reachesOthers reports whether the agent is connected to any member. Then it is not cut off, and the readers that do not answer are
+// those that --wait connected is meant to skip.
+func (w *Writer) reachesOthers(ctx context.Context) bool {
+	r, _ := cli.Ask(ctx, w.env, w.agent.Agent.Peers, &apiv1.PeersRequest{}) // without an answer, none is known
+	return slices.ContainsFunc(r.GetPeers(), (*apiv1.Peer).GetConnected)
+}
 
 // needsNoOther fails for a question to the connected hosts that only this host has answered, unless --wait all would ask no more: there
 // are no other readers, or only invited ones that have stopped. Known says what this host alone has confirmed.
@@ -64,7 +77,7 @@ func (w *Writer) needsNoOther(ctx context.Context, question *apiv1.WaitRequest, 
 		return err
 	}
 	return api.Errorf(api.CodeReplicas, "%s, but no other host was reached; not connected: %s", known, cli.Some(r.GetLacking())).
-		WithHint("`syncagent hosts --connections` shows the connections. To accept the word of this host alone, add --for stored")
+		WithHint("`syncagent hosts --connections` shows the connections. To accept the word of this host alone, use --for stored")
 }
 
 // warnUnreached says that --wait connected has succeeded on this host alone, if there are other readers.

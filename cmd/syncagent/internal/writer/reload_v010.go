@@ -1,7 +1,9 @@
 package writer
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -18,14 +20,7 @@ func (w *Writer) CheckReloadV010(ctx context.Context) error {
 	if w.wait.GetStage() != apiv1.Stage_STAGE_TRIGGERED || len(mirroring) == 0 {
 		return nil
 	}
-	// Without an answer, no host is known to be old.
-	fleet, _ := cli.Ask(ctx, w.env, w.agent.Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(lookTime)})
-	var old []string
-	for _, h := range fleet.GetHosts() {
-		if slices.Contains(mirroring, h.GetPeerId()) && h.GetReport().GetRevision() == 1 {
-			old = append(old, h.GetName())
-		}
-	}
+	old := slices.Sorted(maps.Values(w.hostsV010(ctx, mirroring)))
 	needed := int(w.wait.GetAgents())
 	enoughOthers := needed > 0 && len(mirroring)-len(old) >= needed
 	if len(old) == 0 || enoughOthers {
@@ -33,4 +28,16 @@ func (w *Writer) CheckReloadV010(ctx context.Context) error {
 	}
 	return api.Errorf(api.CodeReplicas, "stored, but hosts of 0.10.0 ignore --reload, so these may not have reloaded: %s", cli.Some(old)).
 		WithHint("reload the application there by hand, or upgrade them")
+}
+
+// hostsV010 returns the names of those among some hosts that run 0.10.0, by their IDs. Without an answer, no host is known to be old.
+func (w *Writer) hostsV010(ctx context.Context, ids []string) map[string]string {
+	fleet, _ := cli.Ask(ctx, w.env, w.agent.Fleet.Hosts, &apiv1.HostsRequest{Timeout: durationpb.New(lookTime)})
+	old := map[string]string{}
+	for _, h := range fleet.GetHosts() {
+		if slices.Contains(ids, h.GetPeerId()) && h.GetReport().GetRevision() == 1 {
+			old[h.GetPeerId()] = cmp.Or(h.GetName(), h.GetPeerId())
+		}
+	}
+	return old
 }

@@ -30,13 +30,16 @@ func (a *awaiting) awaitFurthest(ctx context.Context, e *expected) error {
 		return nil
 	}
 	a.found = e.found()
-	a.several = true // a named host may read none of the visible paths
+	a.several = true // a named host may read none of the paths
 	return a.eachPart(e, func(part []pathVersion) error {
-		visible, err := a.visible(ctx, part)
-		if err != nil || len(visible) == 0 || !mayMirror {
+		hidden, err := a.hidden(ctx, part)
+		switch {
+		case err != nil || !mayMirror:
 			return err
+		case len(hidden) > 0:
+			return a.awaitHiddenV010(ctx, part, hidden)
 		}
-		return a.awaitPart(ctx, visible, a.wait.GetHosts())
+		return a.awaitPart(ctx, part, a.wait.GetHosts())
 	})
 }
 
@@ -79,20 +82,16 @@ func (a *awaiting) mayMirror(ctx context.Context, e *expected) bool {
 	return slices.ContainsFunc(a.awaited, func(id string) bool { return !apart[id] })
 }
 
-// visible returns the versions whose mirrors the agent can see. If it may not read a path, other hosts tell it only that they have
-// stored the version. It fails for a path that no host may read.
-func (a *awaiting) visible(ctx context.Context, part []pathVersion) ([]pathVersion, error) {
+// hidden returns the paths that the agent may not read. It fails for a path that no host may read.
+func (a *awaiting) hidden(ctx context.Context, part []pathVersion) ([]string, error) {
 	if a.found { // the command has read them
-		return part, nil
+		return nil, nil
 	}
-	hidden, err := a.deniedAmong(ctx, part)
-	if err == nil && len(hidden) > 0 {
-		hidden, err = a.hiddenFromAgent(ctx, hidden)
-	}
-	if err != nil {
+	denied, err := a.deniedAmong(ctx, part)
+	if err != nil || len(denied) == 0 {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(part), func(p pathVersion) bool { return slices.Contains(hidden, p.path) }), nil
+	return a.hiddenFromAgent(ctx, denied)
 }
 
 // deniedAmong returns the paths that the policy hides from the agent or from the caller.
@@ -115,7 +114,7 @@ func (a *awaiting) deniedAmong(ctx context.Context, part []pathVersion) (denied 
 	return denied, nil
 }
 
-// hiddenFromAgent narrows the result of deniedAmong: a caller that may only write still sees how far the mirrors are, if its agent does.
+// hiddenFromAgent narrows the result of deniedAmong: the agent may read what its caller may only write.
 func (a *awaiting) hiddenFromAgent(ctx context.Context, denied []string) ([]string, error) {
 	policy, err := a.env.Policy(ctx, denied...)
 	if api.CodeOf(err) == api.CodeDenied {

@@ -47,7 +47,6 @@ func refuses(h *apiv1.HostProgress) bool {
 func (a *awaiting) progressOf(ctx context.Context, part []pathVersion, hosts []string) (all []*apiv1.HostProgress) {
 	question := a.question(part, hosts)
 	question.Agents = 0
-	question.Connected = false
 	r, err := a.ask(ctx, question)
 	if readsNoPath(err) && len(hosts) > 1 {
 		for one := range slices.Chunk(hosts, 1) {
