@@ -87,6 +87,7 @@ func alarmsOf(mirrors []state.Mirror, before mirrorAlarms, now time.Time) mirror
 // updateAlarms raises and clears the alarms of all mirrors.
 func (s *Set) updateAlarms() {
 	s.services.endSilent(time.Now())
+	s.services.forgetVanished()
 	now := alarmsOf(s.states(), s.raised, time.Now())
 	for _, code := range slices.Concat(state.FaultCodes, []string{alarmcode.MirrorGone, alarmcode.MirrorStalled}) {
 		s.o.Alarms.ReplaceWith(code, s.keeper.addDeadlines(code, now[code]))

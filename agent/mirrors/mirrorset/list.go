@@ -66,6 +66,7 @@ func (s *Set) states() (all []state.Mirror) {
 // slower has answered when it is asked again.
 func (s *Set) ask(of []progress.PathVersion, awaited bool) {
 	q := filesQuestion{of: of, awaited: awaited, deleted: sync.OnceValue(func() map[string]bool { return state.DeletesOf(s.o.Store, of) })}
+	s.services.forgetVanished() // a wait may follow the removal at once
 	since := time.Now()
 	for _, one := range s.list() {
 		one.Ask(q)

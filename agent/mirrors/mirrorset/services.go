@@ -75,6 +75,7 @@ type service struct {
 	gate       *gates.Gate // nil: its changes do not wait for other hosts
 	removed    bool        // its end is no fault; set by markRemoved until its next report
 	returns    bool        // it has ended with its host, or has not reported since the agent's start; see mayStillReport
+	filesSeen  bool        // the agent has found its directory while it ran; see lookForFiles
 	dueBack    time.Time   // until when it is expected back after a trial has stopped it; zero: no trial has named it
 	runs       int64       // of its triggers, as far as they are in services.runs
 	slot       *commandSlot

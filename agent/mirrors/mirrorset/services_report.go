@@ -42,6 +42,7 @@ func (s *services) report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*a
 	if one == nil {
 		return &apiv1.ReportMirrorResponse{}, err
 	}
+	s.lookForFiles(one, r)
 	if m.GetCause() == alarmcode.CauseHostStops {
 		s.mu.Lock()
 		defer s.mu.Unlock()
