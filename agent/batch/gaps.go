@@ -39,3 +39,12 @@ func Unchanged(err error) error {
 	e := api.ErrorOf(err)
 	return api.Errorf(e.Code, "%w; nothing was changed", e).WithHint("%s", e.Hint)
 }
+
+// WouldRefuse returns the error with which a preview ends if the real run would be refused. It has the same code, and is nil for nil.
+func WouldRefuse(refusal error) error {
+	if refusal == nil {
+		return nil
+	}
+	e := api.ErrorOf(refusal)
+	return api.Errorf(e.Code, "the real run will be refused: %w", e).WithHint("%s", e.Hint)
+}

@@ -240,13 +240,3 @@ func HasKey(small []byte, large io.Reader) (bool, error) {
 	}
 	return found, err
 }
-
-// WarnOfRefusal tells the user of a preview that the real command would fail. It does nothing for nil.
-func WarnOfRefusal(to Reporter, refusal error) {
-	if e := api.ErrorOf(refusal); e != nil {
-		to.Warn("the real run will be refused: %s", e.Message)
-		for hint := range strings.SplitSeq(e.Hint, "\n") {
-			to.Hint("%s", hint)
-		}
-	}
-}

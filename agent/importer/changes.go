@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -26,6 +27,7 @@ import (
 type Changes struct {
 	Prefix    string
 	List      []rollout.Change
+	Refusal   error           // only of a preview: why the real run would fail
 	sheltered map[string]bool // paths whose files are in a private directory
 }
 
@@ -60,13 +62,13 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 		files = files.InCheckout(&git.Checkouts{})
 	}
 	s.Writer = &collector{}
-	// A preview collects the changes as the real run does, but only warns of the wrong depth.
-	i, err := New(s, prefix, Options{Delete: remove, Yes: o.Yes || o.DryRun, ModeFlags: o.ModeFlags}, dir)
+	i, err := New(s, prefix, Options{Delete: remove, Yes: o.Yes, ModeFlags: o.ModeFlags}, dir)
 	if err != nil {
 		return Changes{}, err
 	}
 	defer i.Close()
 	i.collects, i.modes.AsksAll = true, true
+	i.previews = o.DryRun // it collects the changes as the real run does
 	have := map[string]bool{}
 	var judge func(*apiv1.Gaps) error
 	if remove {
@@ -114,7 +116,6 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 	i.noteRemarks()
 	i.warnOfCopies(ctx)
 	i.printModes()
-	i.warnOfRefusal()
 	if i.report == (Report{}) {
 		return Changes{}, api.Errorf("usage", "%s has no files", from).
 			WithHint("`syncagent rm --recursive %s` deletes all values below it, for all hosts at once", shell.Quote(prefix))
@@ -133,7 +134,7 @@ func ChangesFrom(ctx context.Context, s Session, prefix, from string, o Options)
 		}
 	}
 	slices.SortFunc(changes, func(a, b rollout.Change) int { return strings.Compare(a.Path, b.Path) })
-	return Changes{prefix, changes, sheltered}, collision(have, changes)
+	return Changes{prefix, changes, batch.WouldRefuse(cmp.Or(i.refusal(), i.held)), sheltered}, collision(have, changes)
 }
 
 // collision returns an error if a change makes a path both a file and a directory: hosts would not have the file. After are the paths

@@ -83,15 +83,8 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if i.empty && len(gone) > 0 && i.stream {
-		return api.Errorf("held", "the input has no values, so --delete deletes none of the %d paths", len(gone)).
-			WithHint("to delete them, use `syncagent rm -r PREFIX`")
-	}
-	if i.empty && len(gone) > 0 && !i.Yes {
-		i.held = api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
-			WithHint("to delete them, add -y")
-	}
-	if i.held != nil && !i.DryRun {
+	i.held = i.refusesDelete(gone)
+	if i.held != nil && !i.previews {
 		return i.held
 	}
 	if err := i.checkGone(gone); err != nil {
@@ -110,6 +103,30 @@ func (i *Importer) deleteRest(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// refusesDelete returns why an input that has been read to its end may not delete these paths, or nil.
+func (i *Importer) refusesDelete(gone []string) error {
+	switch {
+	case len(gone) == 0:
+	case i.mayBeCut():
+		return errMayBeCut(gone)
+	case i.empty && i.stream:
+		return api.Errorf("held", "the input has no values, so --delete deletes none of the %d paths", len(gone)).
+			WithHint("to delete them, use `syncagent rm -r PREFIX`")
+	case i.empty && !i.Yes:
+		return api.Errorf("held", "the directory has no files: --delete would delete all %d paths", len(gone)).
+			WithHint("to delete them, add -y")
+	}
+	return nil
+}
+
+func (i *Importer) mayBeCut() bool { return i.endless != nil && i.endless() }
+
+func errMayBeCut(gone []string) error {
+	return api.Errorf("held", "the input is a pipe, and its format has no end marker, so it may have broken off: --delete would remove %s, first %s",
+		api.Counted(len(gone), "path"), gone[0]).
+		WithHint("write it to a file first, or pipe a tar file, as from `syncagent export PREFIX - --format tar`; to take the risk, add --trust-pipe")
 }
 
 // hashOf returns what an import remembers of a path.

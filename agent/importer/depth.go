@@ -24,18 +24,18 @@ const withMillis = "2006-01-02T15:04:05.000Z07:00"
 // From one directory too high or too low, --delete replaces every path by a copy that no application reads. Mirrors do not hold
 // that, because they get as many files as they lose. Nor can an import refuse whenever all names change: many deploys do that.
 
-// refusesShift reports whether an input at the wrong depth is an error. A preview changes nothing.
-func (i *Importer) refusesShift() bool { return !i.Yes && !i.DryRun }
+// refusesShift reports whether an input at the wrong depth ends the import at once. A preview shows its changes first.
+func (i *Importer) refusesShift() bool { return !i.Yes && !i.previews }
 
-// checkAhead refuses an invalid stream, an input at the wrong depth, or its modes, before anything is written. A pipe for which there is
+// checkAhead refuses an invalid stream, the deletes of an input, or its modes, before anything is written. A pipe for which there is
 // no room is checked while it is imported, but still before anything is deleted.
 func (i *Importer) checkAhead(ctx context.Context, in Input) (err error) {
 	if i.checksModes() && i.stream {
 		in.Names, in.Check = i.lookAhead(ctx, in.Names), i.lookAhead(ctx, in.Check)
 	}
 	switch {
-	case i.Delete && i.refusesShift() && len(i.census.stored) > 1:
-		err = i.checkDepth(ctx, in)
+	case i.Delete && i.refusesShift() && len(i.census.stored) > 1, i.endless != nil && !i.DryRun && len(i.census.stored) > 0:
+		err = i.checkDeletes(ctx, in)
 	case i.stream && !i.DryRun:
 		err = in.Check(func(*convert.Value) error { return ctx.Err() })
 	}
@@ -48,13 +48,14 @@ func (i *Importer) checkAhead(ctx context.Context, in Input) (err error) {
 	return i.endLookAhead(ctx)
 }
 
-// checkDepth refuses an input at the wrong depth. It reads a stream to its end, and a directory only as far as needed.
-func (i *Importer) checkDepth(ctx context.Context, in Input) error {
+// checkDeletes refuses an input that is at the wrong depth, or that may have broken off and lacks a stored path. It reads a stream to its
+// end, and a directory only as far as needed.
+func (i *Importer) checkDeletes(ctx context.Context, in Input) error {
 	ahead := &census{prefix: i.prefix, stored: maps.Clone(i.census.stored)}
 	defer ahead.names.Close()
 	var skipped []string
 	err := in.Names(func(v *convert.Value) error {
-		path := record.Join(i.prefix, v.Name)
+		path := record.Join(i.prefix, strings.TrimPrefix(v.Name, "/"))
 		selected, _ := i.selects(ctx, v)
 		switch {
 		case !selected && !i.mayHide(v):
@@ -78,8 +79,11 @@ func (i *Importer) checkDepth(ctx context.Context, in Input) error {
 	if err != nil {
 		return err
 	}
+	if len(gone) > 0 && i.mayBeCut() {
+		return batch.Unchanged(errMayBeCut(gone))
+	}
 	s, err := ahead.findShift(gone)
-	if !s.isMistake() {
+	if !s.isMistake() || !i.refusesShift() {
 		return err
 	}
 	return batch.Unchanged(i.shiftError(*s, gone))
@@ -101,10 +105,9 @@ func (i *Importer) checkGone(gone []string) error {
 			e.Hint += fmt.Sprintf("\nbefore you repeat this command, undo what it wrote: `syncagent restore %s %s`", shell.Quote(i.prefix), quotedFlags)
 		}
 		return e
+	case s.isMistake() && !i.Yes:
+		i.held = cmp.Or(i.held, error(i.shiftError(*s, gone)))
 	case s.isMistake():
-		if !i.Yes {
-			i.held = i.shiftError(*s, gone)
-		}
 		i.User.Warn("%s", i.shiftError(*s, gone).Message)
 	case s != nil:
 		i.User.Warn("--delete removes %d paths, most of them below %s, which repeats the names of %s", len(gone), record.Join(i.prefix, s.dir), i.prefix)

@@ -42,9 +42,12 @@ type Importer struct {
 	Options
 	Session
 	Selection
+	includes *filter.Filter // has only the patterns of Include
 	own      *batch.Own
-	stream   bool // the input is no directory
-	collects bool // the changes are for a rollout, which can leave nothing out
+	stream   bool        // the input is no directory
+	endless  func() bool // see Input
+	collects bool        // the changes are for a rollout, which can leave nothing out
+	previews bool        // it is a dry run, or collects for one
 	report   Report
 	modes    batch.Modes
 	refused  refusals
@@ -75,6 +78,7 @@ type Importer struct {
 	unwritten    unwritten       // only with --diff
 	plannedLarge map[string]bool // the large files that a dry run would write, for the sake of hard links
 	held         error           // of a dry run: why the real one would delete nothing
+	included     bool            // --include has matched a file
 	uncounted    error           // the last reason why has could not tell
 	sheltered    bool            // a value came from a private place, so those that --diff shows as deleted may have, too
 
@@ -101,13 +105,14 @@ func New(s Session, prefix string, o Options, source string) (*Importer, error) 
 	if err != nil {
 		return nil, api.Errorf("usage", "%v", err)
 	}
+	includes, _ := filter.New(o.Include, nil, prefix, source) // Select has checked the patterns
 	o.DryRun = o.DryRun || o.Differ != nil
 	o.Git = cmp.Or(o.Git, &git.Checkouts{})
 	i := &Importer{
-		Options: o, Session: s, Selection: selection, own: batch.OwnOfImport(prefix, o.Include), source: source,
+		Options: o, Session: s, Selection: selection, includes: includes, previews: o.DryRun, own: batch.OwnOfImport(prefix, o.Include), source: source,
 		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
-		unseen: map[string]error{}, modes: batch.Modes{ModeFlags: o.ModeFlags}, largeKeys: map[string]bool{},
+		unseen: map[string]error{}, modes: batch.Modes{ModeFlags: o.ModeFlags, AsksAll: o.DryRun}, largeKeys: map[string]bool{},
 	}
 	return i, nil
 }
@@ -123,6 +128,7 @@ func (i *Importer) Close() {
 func (i *Importer) Copy(ctx context.Context, in Input) error {
 	i.started = time.Now()
 	i.stream = in.Count == nil
+	i.endless = in.Endless
 	whole := in
 	if !i.stream {
 		i.dir = i.source
@@ -171,6 +177,24 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 	return i.Waiter.ExpectListed(ctx, deleted, func(e *apiv1.Entry) bool { return i.covers(e.GetPath()) })
 }
 
+// CheckIncluded follows Copy. It fails if the patterns of Include match neither a file nor a path that has a version: they are probably
+// mistyped. A deleted path counts, so that an import with --delete can be repeated.
+func (i *Importer) CheckIncluded(ctx context.Context) error {
+	if len(i.Include) == 0 || i.included || i.report != (Report{}) {
+		return nil
+	}
+	found, err := batch.FindVersion(ctx, i.Agent, i.prefix, Selection{i.prefix, i.includes}.covers)
+	switch {
+	case err != nil || found == batch.Present:
+		return err
+	case found == batch.Unknown:
+		i.User.Warn("--include matches no file, and none of the values below %s that this host has", i.prefix)
+		return nil
+	}
+	return api.Errorf(api.CodeNotFound, "--include matches no file, and no value below %s; nothing was changed", i.prefix).
+		WithHint("check the patterns, which are relative to the input: %s", strings.Join(i.Include, " "))
+}
+
 // take imports one value.
 func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	if err := ctx.Err(); err != nil {
@@ -180,6 +204,7 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 	if v.IsPlace() {
 		return i.takePlace(v)
 	}
+	i.included = i.included || i.includes.Takes(strings.TrimPrefix(v.Name, "/"))
 	if i.mayHide(v) {
 		i.noteUnseen(v)
 	}
@@ -275,7 +300,6 @@ func (i *Importer) Finish(err error) error {
 	if err != nil {
 		return err
 	}
-	i.warnOfRefusal()
 	switch {
 	case i.Differ != nil:
 		i.User.Note("nothing has changed; without --diff: %d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted)
@@ -285,6 +309,9 @@ func (i *Importer) Finish(err error) error {
 		i.User.Show(r, func() { i.User.Note("%d written, %d unchanged, %d deleted", r.Written, r.Unchanged, r.Deleted) })
 	}
 	i.noteRemarks()
+	if refusal := cmp.Or(i.held, i.refusal()); refusal != nil { // only a dry run gets here with one
+		return batch.WouldRefuse(refusal)
+	}
 	if r.Skipped == 0 {
 		return nil
 	}
@@ -337,6 +364,8 @@ type Input struct {
 	Within func(*filter.Filter) Input                // the part that a filter selects; only of a directory
 	Count  func() int                                // of files; nil: it is a stream
 	Close  func() error
+	// Endless reports whether the input may have broken off unnoticed. That is known once it has been read. It is nil if it cannot.
+	Endless func() bool
 }
 
 // Directory returns the input that has the files of a directory.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"math"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -14,6 +15,7 @@ import (
 	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/internal/record"
+	"syncagent/internal/unary"
 )
 
 // putLarge writes a file over 256 KiB by itself, ahead of the small files that wait, so that these stay in one write. A file over the
@@ -56,13 +58,24 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 		return i.rehearseLarge(ctx, &largePut{put: put, value: v, old: old, mode: modes[path]}, value)
 	}
 	file, again := value.(io.Seeker)
+	l := &largePut{put: put, value: v, old: old, mode: modes[path]}
+	if i.DryRun {
+		value, l.size = measured(value)
+		content = value
+	}
 	next := after(put, v, old, old.sum, modes[path])
 	if i.Differ != nil {
 		i.noteMode(v, modes[path])
 		differs, err := i.diffPut(ctx, put, v, value)
-		if differs {
+		if err == nil && differs {
+			err = i.checkSize(ctx, l)
+		}
+		switch {
+		case api.CodeOf(err) == api.CodeTooLarge:
+			return i.skip(path, v.Name, err)
+		case differs:
 			i.report.Written++
-		} else {
+		default:
 			i.report.Unchanged++
 		}
 		return err
@@ -87,8 +100,9 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if err := i.sendPending(ctx, false); err != nil {
 		return err
 	}
-	l := &largePut{put: put, value: v, old: old, mode: modes[path]}
-	l.file = duplicate(content)
+	if !i.DryRun {
+		l.file = duplicate(content)
+	}
 	if l.file == nil {
 		return i.sendLarge(ctx, l, content, false)
 	}
@@ -102,7 +116,32 @@ type largePut struct {
 	value *convert.Value
 	old   shown
 	mode  *batch.ModeChange
-	file  *os.File // its content, while it is pending
+	file  *os.File     // its content, while it is pending
+	size  func() int64 // only in a dry run; see measured
+}
+
+// measured returns a reader of content, and a function that returns its size. That reads a stream to its end.
+func measured(content io.Reader) (io.Reader, func() int64) {
+	if file, seeks := content.(io.Seeker); seeks {
+		return content, func() int64 {
+			size, _ := file.Seek(0, io.SeekEnd) // without a size, the real run decides
+			return size
+		}
+	}
+	rest := &io.LimitedReader{R: content, N: math.MaxInt64}
+	return rest, func() int64 {
+		_, _ = io.Copy(io.Discard, rest) // the input reports the error when it goes on
+		return math.MaxInt64 - rest.N
+	}
+}
+
+// checkSize tells a dry run whether the agent would leave a value out for its size.
+func (i *Importer) checkSize(ctx context.Context, l *largePut) error {
+	agent, err := unary.Call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{l.put.GetPath()}})
+	if limit := agent.GetValueLimit(); limit > 0 && l.size() > limit {
+		return api.Errorf(api.CodeTooLarge, "it is larger than limits.value of the agent, which is %d bytes", limit)
+	}
+	return err
 }
 
 // duplicate returns a file that stays open after the input has closed content. It returns nil if content is no file, or on an error.
@@ -139,7 +178,8 @@ func (i *Importer) sendLarge(ctx context.Context, l *largePut, content io.Reader
 	i.Writer.Announce("put", path)
 	var done *apiv1.WriteResponse
 	if i.DryRun {
-		i.plannedLarge[path] = true
+		err = i.checkSize(ctx, l)
+		i.plannedLarge[path] = err == nil
 	} else {
 		done, err = i.Writer.PutLarge(ctx, l.put, content, last)
 	}

@@ -53,6 +53,3 @@ func (i *Importer) refusal() error {
 	}
 	return i.modes.Refusal(strings.Join(words, " "))
 }
-
-// warnOfRefusal tells a preview that the real command would fail.
-func (i *Importer) warnOfRefusal() { batch.WarnOfRefusal(i.User, i.refusal()) }

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 
 	"connectrpc.com/connect"
 	"filippo.io/age"
@@ -59,6 +61,9 @@ func runBackup(ctx context.Context, env *cli.Env, args []string, o backupOptions
 	to, err := parseRecipients(env, o.recipients)
 	if err != nil {
 		return err
+	}
+	if len(to) == 0 && strings.EqualFold(filepath.Ext(name), ".age") {
+		return cli.Usagef("%s would not be encrypted, although its name says so", name).WithHint("add --recipient, or choose another name")
 	}
 	covers, err := cleanCovers("/", o.covers)
 	if err != nil {

@@ -100,6 +100,7 @@ type lister func(ctx context.Context, prefix string, values bool, fn func(e *api
 type unlisted struct {
 	report  func() error // names the values that are left out, and fails unless that is to be expected
 	deletes bool         // some values were deleted, or have expired
+	lacks   bool         // it may have had values that the backup does not cover, or has left out
 }
 
 // listAgent lists what the agent shows. Unless a part is enough, it fails before the first entry if it would lack values.
@@ -193,6 +194,11 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		if err != nil {
 			return err
 		}
+		if total == 0 { // before a directory is made
+			if err := checkExported(ctx, env, o, prefix, rest); err != nil {
+				return err
+			}
+		}
 		if total == 1 && prefix != "/" && !above[prefix] {
 			hint := fmt.Sprintf("`syncagent get %s > FILE` writes it to a file", shell.Quote(prefix))
 			if o.backup != "" { // get would read the present value
@@ -251,6 +257,9 @@ func export(ctx context.Context, env *cli.Env, prefix, dest string, o exportOpti
 		return err
 	})
 	bar.End()
+	if err == nil && above == nil && written+left+registered == 0 {
+		err = checkExported(ctx, env, o, prefix, rest)
+	}
 	if err != nil && faulty == nil {
 		_ = out.finish(err) // the agent's error is the one that counts
 		return err
@@ -415,9 +424,21 @@ func warnLost(env *cli.Env, what string, paths int64) {
 	env.Hint(`see "No host has a value" in /usr/share/doc/syncagent/docs/recovery.md`)
 }
 
+// checkExported follows a list without values. It fails if the prefix never had a version, and so is probably mistyped.
+func checkExported(ctx context.Context, env *cli.Env, o exportOptions, prefix string, rest unlisted) error {
+	switch {
+	case o.backup == "":
+		return batch.Unchanged(batch.CheckPrefix(ctx, env.Agent(), prefix))
+	case prefix == "/", rest.deletes, rest.lacks:
+		return nil
+	}
+	return api.Errorf(api.CodeNotFound, "the backup has nothing below %s, not even a deleted value; nothing was changed", prefix).
+		WithHint("check the prefix; an export of / has all that is in the backup")
+}
+
 var errHadValue = errors.New("the prefix had a value")
 
-// checkEmptyExport returns an error unless the values below a prefix are known to be deleted. Otherwise the prefix is probably mistyped,
+// checkEmptyExport returns an error unless the values below a prefix are known to be deleted. Otherwise the host may be the wrong one,
 // and its export must not replace a file that has content.
 func checkEmptyExport(ctx context.Context, env *cli.Env, o exportOptions, prefix, dest string) error {
 	if o.backup == "" {

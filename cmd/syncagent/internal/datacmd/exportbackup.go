@@ -50,6 +50,7 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 		}
 		omitted := b.Omitted()
 		*rest = unlisted{report: func() error { return reportOmitted(env, omitted) }, deletes: b.HasDeletes()}
+		rest.lacks = len(omitted) > 0 || checkCovered(b, prefix, nil) != nil
 		return nil
 	}, b.Close, nil
 }

@@ -3,8 +3,6 @@ package datacmd
 import (
 	"io"
 
-	"syncagent/agent/api"
-	"syncagent/agent/batch"
 	"syncagent/agent/convert"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -13,7 +11,6 @@ import (
 
 // stream is an input that is no directory. An import reads it once to check it, and again to write it.
 type stream struct {
-	env     *cli.Env
 	format  string          // empty: it is detected
 	name    string          // of its file; empty for standard input
 	private filemode.Closed // the convert.Value.FromPrivate of its values
@@ -23,8 +20,7 @@ type stream struct {
 	start int64         // of the input in file
 	pipe  *keptPipe     // nil: the input is a file
 
-	needsEnd bool // a format without an end is a mistake
-	preview  bool // that mistake gets only a warning
+	hasEnd bool // its format marks the end; known once it is open
 }
 
 // openStream opens a file, a pipe or standard input.
@@ -33,7 +29,7 @@ func openStream(env *cli.Env, name string, o *importOptions) (importer.Input, er
 	if err != nil {
 		return importer.Input{}, err
 	}
-	s := &stream{env: env, format: o.format, private: closedTo(name), hidden: o.inPrivateDir(name), preview: o.DryRun}
+	s := &stream{format: o.format, private: closedTo(name), hidden: o.inPrivateDir(name)}
 	if name != "-" {
 		s.name = name
 	}
@@ -45,7 +41,9 @@ func openStream(env *cli.Env, name string, o *importOptions) (importer.Input, er
 		return in, err
 	}
 	s.pipe = &keptPipe{from: from}
-	s.needsEnd = o.Delete && !o.trustPipe
+	if o.Delete && !o.trustPipe {
+		in.Endless = func() bool { return !s.hasEnd }
+	}
 	in.Close = func() error {
 		s.pipe.close()
 		return from.Close()
@@ -62,18 +60,8 @@ func (s *stream) open(again bool) (*convert.Stream, error) {
 		return nil, err
 	}
 	values, err := convert.Open(from, s.format)
-	if err != nil || values.HasEnd || !s.needsEnd {
-		return values, err
-	}
-	endless := api.Errorf("held", "the input is a pipe, and its format has no end marker: if it breaks off, --delete removes all other values").
-		WithHint("write it to a file first, or pipe a tar file, as from `syncagent export PREFIX - --format tar`; to take the risk, add --trust-pipe")
-	if !s.preview {
-		return nil, batch.Unchanged(endless)
-	}
-	s.env.Warn("%s", endless.Message)
-	s.env.Hint("%s", endless.Hint)
-	s.needsEnd = false
-	return values, nil
+	s.hasEnd = err == nil && values.HasEnd
+	return values, err
 }
 
 // read implements importer.Input.Read.

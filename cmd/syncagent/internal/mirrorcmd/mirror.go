@@ -8,10 +8,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	"syncagent/agent/batch"
 	"syncagent/agent/client"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
@@ -351,6 +353,15 @@ func previewMirror(ctx context.Context, env *cli.Env, m *mirrors.Mirror) error {
 	})
 	for _, file := range unmanaged {
 		env.Note("%q has no value, and stays unmanaged", file)
+	}
+	has := func(verb mirror.Verb) bool {
+		return slices.ContainsFunc(steps, func(s mirror.Step) bool { return s.Verb == verb })
+	}
+	switch {
+	case has(mirror.Hold):
+		return batch.WouldRefuse(api.Errorf("held", "it holds back the removals that are marked hold"))
+	case has(mirror.Skip):
+		return api.Errorf("partly", "the real run will leave out the paths that are marked skip")
 	}
 	return nil
 }

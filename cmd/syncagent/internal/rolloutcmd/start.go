@@ -94,7 +94,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 	}
 	prefix = found.Prefix
 	changes := found.List
-	if len(changes) == 0 {
+	if len(changes) == 0 && found.Refusal == nil {
 		env.Note("nothing to do: the values below %s are those of %s", prefix, o.from)
 		return nil
 	}
@@ -105,7 +105,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		return err
 	}
 	if o.preview.Diff {
-		return printDiffs(ctx, o.preview.Printer(env), found)
+		return cmp.Or(printDiffs(ctx, o.preview.Printer(env), found), found.Refusal)
 	}
 	for _, change := range changes {
 		verb := "put"
@@ -119,7 +119,7 @@ func runStart(ctx context.Context, env *cli.Env, args []string, o startOptions) 
 		}
 	}
 	if o.dryRun {
-		return nil
+		return found.Refusal
 	}
 	d := o.newDriver(ctx, env, agent)
 	s, err := d.Begin(ctx, prefix, o.Plan, changes)

@@ -18,6 +18,7 @@ type sides struct {
 	modes   batch.Modes
 	waiting []*batch.ModeChange
 	flagged map[string]*batch.ModeChange // by path: the flag decides the mode
+	refusal error                        // with which a dry run ends
 }
 
 func newSides(w *writer.Writer, flags batch.ModeFlags) *sides {
@@ -56,13 +57,13 @@ func (s *sides) decide(ctx context.Context) error {
 	return nil
 }
 
-// finish returns the refusal of the versions that were added. A dry run only warns of it.
-func (s *sides) finish(ctx context.Context, env *cli.Env) error {
+// finish returns the refusal of the versions that were added. A dry run lists its changes first.
+func (s *sides) finish(ctx context.Context) error {
 	if err := s.decide(ctx); err != nil {
 		return err
 	}
 	if s.writer.DryRun {
-		batch.WarnOfRefusal(env, s.modes.Refusal(""))
+		s.refusal = batch.WouldRefuse(s.modes.Refusal(""))
 		return nil
 	}
 	return batch.Unchanged(s.modes.Refusal(""))

@@ -14,13 +14,17 @@ import (
 // because somebody may have made the value private on purpose. The zero value is ready.
 type RestoredModes struct {
 	restored batch.Repairs
-	left     int // the values that WarnOfModes has named, except in a dry run
+	left     int // the values that WarnOfModes has named
+	dryRun   bool
 }
 
 // Err returns the error with which a restore ends if it has left such values.
 func (m *RestoredModes) Err() error {
 	if m.left == 0 {
 		return nil
+	}
+	if m.dryRun {
+		return api.Errorf("partly", "the real run will restore the content, but not the mode of %s", api.Counted(m.left, "value"))
 	}
 	return api.Errorf("partly", "the content is restored, but not the mode of %s", api.Counted(m.left, "value")).
 		WithHint("run the commands above, unless the present modes are right")
@@ -57,8 +61,8 @@ func (w *Writer) WarnOfModes(ctx context.Context, prefix string, m *RestoredMode
 		return false
 	}
 	w.env.Warn("a restore never widens a mode, so these values keep their present one: %s", named)
+	m.left, m.dryRun = named.Count, w.DryRun
 	if !w.DryRun {
-		m.left = named.Count
 		w.env.Hint("if applications need the earlier modes, this sets them:")
 		left.Print(w.env, w.flags().PutsAgain)
 	}
