@@ -119,7 +119,7 @@ func TestGRPCReflection(t *testing.T) {
 	stream := grpcreflect.NewClient(s.overHTTP2(t), "http://agent", connect.WithGRPC()).NewStream(t.Context())
 	defer stream.Close() //nolint:errcheck // the answers are read
 	names, err := stream.ListServices()
-	if err != nil || len(names) != 12 {
+	if err != nil || len(names) != 13 {
 		t.Fatalf("%v, %v", names, err)
 	}
 	if files, err := stream.FileByFilename("agent/api/v1/syncagent.proto"); err != nil || len(files) != 4 {
