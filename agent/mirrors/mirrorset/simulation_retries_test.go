@@ -22,6 +22,7 @@ func (w *world) shareApplication() {
 		loads := []string{"/bin/sh", "-c", `cd "$1"; echo $(for f in out/* keys/*; do [ ! -f $f ] || { cat $f; echo; }; done) | tee live >>loaded`, "sh", h.top}
 		share := func(settings map[string]any) {
 			settings["on_change"], settings["rollback"], settings["hold"] = loads, true, "5s"
+			settings["timeout"] = "5s" // the application is up at once
 			settings["probe"] = []string{"/bin/sh", "-c", `! grep -qs bad "$1"`, "sh", filepath.Join(h.top, "live")}
 		}
 		h.adjust, h.adjustSecond = append(h.adjust, share), share

@@ -50,7 +50,7 @@ func (s service) yaml(top string) string {
 		text += fmt.Sprintf(", %s: '%s'", setting, commands[setting])
 	}
 	if s.broken == "probe" {
-		text += ", hold: 200ms"
+		text += ", hold: 200ms, timeout: 10s"
 	}
 	return text + "}"
 }
