@@ -100,3 +100,7 @@ const PermitContext = "syncagent upload v1\n"
 func PermitHash(hlc uint64, paths ...string) [32]byte {
 	return sha256.Sum256(append(binary.BigEndian.AppendUint64(nil, hlc), strings.Join(paths, "\n")...))
 }
+
+// NetworkHeader names the network that a request is meant for. An agent of another one refuses it with CodeWrongNetwork. The answer to
+// such a request has the agent's network in the same header.
+const NetworkHeader = "Syncagent-Network"

@@ -53,7 +53,8 @@ func (f *failover) RoundTrip(r *http.Request) (*http.Response, error) {
 			sentOn = nil
 		}
 		refused := err == nil && isRefusal(r, answer)
-		if err == nil && !refused || r.Context().Err() != nil {
+		_, foreign := errors.AsType[*NetworkError](err) // a mistake in the list of agents, which the next one must not hide
+		if (err == nil && !refused) || foreign || r.Context().Err() != nil {
 			return answer, err
 		}
 		f.switchFrom(i)

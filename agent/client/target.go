@@ -22,13 +22,16 @@ import (
 
 // Target says where an agent is, and with which files client and agent prove to each other who they are.
 type Target struct {
-	// Address is the path of a socket, or an http or https URL. The other fields are for https.
+	// Address is the path of a socket, or an http or https URL. Cert, Key and CA are for https.
 	Address string
 	// Cert and Key are files of the client's certificate, in PEM form. Without Cert, Key is an identity key, and a
 	// certificate is made of it. The client signs its writes with an identity key; for any other key, the agent signs.
 	Cert, Key string
 	// CA is a file of the authorities that may sign for the agent; empty: those of the system.
 	CA string
+	// Network is the ID of the agent's network. If the agent belongs to another, every call fails with a NetworkError, and changes
+	// nothing. Empty means any network.
+	Network string
 }
 
 // socket reports whether the target is a unix socket.
@@ -129,7 +132,7 @@ func DialNetwork(ctx context.Context, targets ...Target) (*Client, error) {
 	}
 	all := slices.Clone(targets)
 	for _, h := range r.Msg.GetHosts()[min(1, len(r.Msg.GetHosts())):] { // without the one that answers
-		t := Target{Address: h.GetReport().GetApi(), Cert: first.Cert, Key: first.Key, CA: first.CA}
+		t := Target{Address: h.GetReport().GetApi(), Cert: first.Cert, Key: first.Key, CA: first.CA, Network: first.Network}
 		if _, err := t.base(); err == nil && !slices.Contains(all, t) { // with a CA it is https
 			all = append(all, t)
 		}

@@ -21,11 +21,13 @@ const silentFor = 5 * time.Second
 // endpoint is how to reach one agent.
 type endpoint struct {
 	base      *url.URL // scheme and host
-	transport interface {
-		http.RoundTripper
-		CloseIdleConnections()
-	}
+	transport transport
 	reconnect func() // nil without TLS
+}
+
+type transport interface {
+	http.RoundTripper
+	CloseIdleConnections()
 }
 
 func (t Target) endpoint() (e endpoint, err error) {

@@ -34,9 +34,9 @@ func (s *testServer) clientOf(t *testing.T, c *access.Caller) *client.Client {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() {
-		done <- serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		done <- s.serveOn(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			all.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), c)))
-		}), quiet())
+		}))
 	}()
 	client, err := client.Dial(socket)
 	if err != nil {

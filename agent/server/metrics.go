@@ -174,6 +174,7 @@ func (o observer) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err != nil {
 			return nil, toConnect(o.s.explain(ctx, err))
 		}
+		readingOf(ctx).note(methodOf(r.Spec()), response.Any())
 		switch answer := response.Any().(type) {
 		case *apiv1.GetResponse, *apiv1.ListResponse: // they are many, and have only text that the store has checked
 		case proto.Message:
@@ -187,7 +188,7 @@ func (o observer) WrapStreamingHandler(next connect.StreamingHandlerFunc) connec
 	return func(ctx context.Context, c connect.StreamingHandlerConn) error {
 		start := time.Now()
 		err := o.ruleOf(c.Spec())(access.CallerOf(ctx), o.s.service.Store.Policy())
-		stream := &notingPaths{StreamingHandlerConn: knownOnly{c}, pathsOf: o.s.pathsToLog}
+		stream := &notingPaths{StreamingHandlerConn: knownOnly{notingReads{c, readingOf(ctx)}}, pathsOf: o.s.pathsToLog}
 		if err == nil {
 			err = next(ctx, stream)
 		}

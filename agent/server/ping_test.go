@@ -37,7 +37,7 @@ func TestIdleConnectionIsPinged(t *testing.T) {
 		l := make(pipeListener, 1)
 		l <- agent
 		var server sync.WaitGroup
-		server.Go(func() { _ = serve(t.Context(), l, http.NotFoundHandler(), quiet()) })
+		server.Go(func() { _ = (&Server{log: quiet()}).serveOn(t.Context(), l, http.NotFoundHandler()) })
 		t.Cleanup(server.Wait)
 		frames := http2.NewFramer(proxy, proxy)
 		_, _ = io.WriteString(proxy, http2.ClientPreface) // if a write fails, so does the next read

@@ -114,6 +114,7 @@ func (s *Server) rawGet(w http.ResponseWriter, r *http.Request, path string) err
 	}
 	h.Set("Content-Length", strconv.FormatInt(item.Size, 10))
 	if r.Method == http.MethodGet {
+		readingOf(r.Context()).noteContent("raw get", e)
 		if _, err := io.Copy(w, content); err != nil {
 			return errors.Join(errCutOff, err)
 		}

@@ -42,6 +42,9 @@ func (s *Server) serveList(w http.ResponseWriter, r *http.Request) error {
 			w.Header().Set("Cache-Control", "no-store")
 			w.Header().Set("X-Content-Type-Options", "nosniff")
 		}
+		if r.Method == http.MethodGet {
+			readingOf(r.Context()).note("raw list", m)
+		}
 		for _, e := range m.GetEntries() {
 			if err := lines.Encode(api.NewEntryJSON(e)); err != nil {
 				return err

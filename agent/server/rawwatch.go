@@ -100,7 +100,10 @@ func (s *Server) serveWatch(r *http.Request, line *eventLine) error {
 	defer alive.Wait() // nothing is written after the handler
 	defer cancel()
 	alive.Go(func() { line.keepAlive(ctx, cancel) })
-	err = s.values.WatchTo(ctx, request, line.send)
+	err = s.values.WatchTo(ctx, request, func(m *apiv1.WatchResponse) error {
+		readingOf(ctx).note("raw watch", m)
+		return line.send(m)
+	})
 	if ctx.Err() != nil && r.Context().Err() == nil && s.stop.Err() == nil {
 		return nil // keepAlive found the line dead
 	}

@@ -70,6 +70,7 @@ type Server struct {
 	files    *kv.Service // shows the values as the files of this host show them
 	steady   *kv.Service // see Options.Steady
 	page     *statusPage
+	reads    *privateReads
 	stop     context.Context //nolint:containedctx // ends all streams when the agent stops; it is no request's context
 
 	timeout     time.Duration // of requests that are no streams
@@ -92,6 +93,7 @@ func New(stop context.Context, o Options) *Server {
 		values: valuesOf(o.Store, false), files: valuesOf(o.Files, true), steady: valuesOf(o.Steady, true), stop: stop,
 	}
 	s.service = &service{Options: o, Querier: fleet.NewQuerier(o.Members, o.Name, o.Version, s.values), started: time.Now(), branch: rand.Text(), busy: s.busy}
+	s.reads = newPrivateReads(o.Log)
 	s.challenges.set(maxChallenges)
 	s.page = newStatusPage(stop, s.service, o.Page)
 	o.Registry.MustRegister(collector{s.service})
@@ -110,21 +112,22 @@ func (s *Server) Use(c Settings) {
 
 // Serve answers the callers on a listener of the API until ctx ends.
 func (s *Server) Serve(ctx context.Context, l *listen.Listener) error {
-	return serve(ctx, l, s.asCaller(s.fullHandler()), s.log)
+	defer s.reads.flushAll()
+	return s.serveOn(ctx, l, s.ofNetwork(s.asCaller(s.reads.watch(s.fullHandler()))))
 }
 
 // ServeOwn is Serve for a listener that only this process can reach. Its callers have the rights of the agent.
 func (s *Server) ServeOwn(ctx context.Context, l net.Listener) error {
 	next, caller := s.fullHandler(), access.AsAgent("agent")
-	return serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return s.serveOn(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
-	}), s.log)
+	}))
 }
 
 // ServePlain answers on a listener whose callers nobody knows until ctx ends: health, metrics and the status page, and
 // nothing of the store's content.
 func (s *Server) ServePlain(ctx context.Context, l net.Listener) error {
-	return serve(ctx, l, s.plainHandler(), s.log)
+	return s.serveOn(ctx, l, s.plainHandler())
 }
 
 const (
@@ -141,9 +144,9 @@ const (
 	streamsPerConn = 1 << 20
 )
 
-// serve answers on a listener until ctx ends; then it lets requests finish for a while. Streams end at once, by the
+// serveOn answers on a listener until ctx ends; then it lets requests finish for a while. Streams end at once, by the
 // context that New was given.
-func serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.Logger) error {
+func (s *Server) serveOn(ctx context.Context, l net.Listener, handler http.Handler) error {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true) // gRPC
@@ -160,15 +163,21 @@ func serve(ctx context.Context, l net.Listener, handler http.Handler, log *slog.
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    headerBytes,
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),
 	}
 	begin := h.Serve
 	if own, ok := l.(*listen.Listener); ok {
 		h.ConnContext = own.ConnContext
 		if config := own.TLSConfig(); config != nil {
 			h.TLSConfig = config
-			h.ConnState = listen.LogHandshakes(log)
-			h.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelDebug) // strangers must not fill the log
+			handshakes := listen.LogHandshakes(s.log)
+			h.ConnState = func(c net.Conn, state http.ConnState) {
+				handshakes(c, state)
+				if state == http.StateClosed {
+					s.reads.closed(c)
+				}
+			}
+			h.ErrorLog = slog.NewLogLogger(s.log.Handler(), slog.LevelDebug) // strangers must not fill the log
 			begin = func(l net.Listener) error { return h.ServeTLS(l, "", "") }
 		}
 	}
