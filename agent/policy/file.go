@@ -165,7 +165,7 @@ func (p *change) prepare(ctx context.Context, f File) ([]byte, error) {
 	}
 	if p.isForeign(file) {
 		return nil, api.Errorf(codeWrongNetwork, "%s is for network %s, this is %s", name, file.Network, p.network).
-			WithHint("remove its network line")
+			WithHint("check that this is the fleet you mean; to use the text for it, remove its network line")
 	}
 	p.written.seen, err = p.lastSeen(ctx, text, file)
 	if err != nil {

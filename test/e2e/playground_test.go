@@ -43,7 +43,7 @@ func TestPlayground(t *testing.T) {
 	}
 	dir := filepath.Dir(filepath.Dir(config))
 	other := exec.Command("sh", "-ec", typed)
-	other.Env = []string{"PATH=" + t.TempDir()} // no syncagent is installed
+	other.Env = []string{"PATH=" + t.TempDir(), "SYNCAGENT_SERVER=unix:" + dir + "/none"} // no syncagent is installed, and the profile is for another fleet
 	if out, err := other.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -7,6 +7,9 @@ import (
 
 const remotePage = "docs/remote.md"
 
+// withoutAdminKey makes a client file for the guide's fleet that names no admin key.
+const withoutAdminKey = "grep -v ^admin_key fleet/client.yaml >fleet/keyless.yaml"
+
 // readRemote types the recipes for machines without an agent.
 func readRemote(r *reader) {
 	jobRules := rules("ci /config")
@@ -14,6 +17,8 @@ func readRemote(r *reader) {
 	r.read(remotePage,
 		example{begins: "syncagent cert server", except: "moveAdminKey has typed it"},
 		example{begins: "scp", except: "moveAdminKey has typed it"},
+		example{begins: "scp -rp root@web4", except: "TestGit types it"},
+		example{begins: "admin$ syncagent rm", except: "TestGit types it"},
 		example{ // these hosts have no sshd, so web2 gets the files that ssh would read
 			begins: "ssh root@web2", on: "web2", with: map[string]string{"ssh root@web2 ": "", "scp services.yaml root@web2:": ""},
 			before: "admin: syncagent services show >services.yaml\nweb2: echo one >app.ini\n" +

@@ -90,12 +90,12 @@ func TestRoutine(t *testing.T) {
 			before: "web3: " + buildsPackages + "; dpkg -i demo1.deb\nadmin: syncagent put /config/nginx/demo stored --wait all --for triggered",
 			then:   "web3: apt-get install -y ./demo2.deb; grep stored /etc/nginx/demo; grep packaged2 /etc/nginx/demo.dpkg-dist",
 		},
-		{begins: "syncagent acl admit \"$(", on: "admin", then: "admin: SYNCAGENT_KEY_FILE=ann.key syncagent put /by ann; syncagent history /by | grep -w ann"},
+		{begins: "syncagent acl admit \"$(", on: "admin", then: "admin: syncagent put /by ann --key-file ann.key; syncagent history /by | grep -w ann"},
 
 		{begins: "syncagent import shop", on: "admin", before: "web2: systemctl start shop\nadmin: echo second >shop/shop.ini", then: "web2: grep second /run/started-with"},
 		{
-			begins: "syncagent import nginx", on: "admin", with: map[string]string{"syncagent": "env -u SYNCAGENT_ADMIN_KEY syncagent"},
-			before: "admin: syncagent services show >services.yaml; syncagent acl show >policy.txt", then: "admin: syncagent get /config/nginx/demo",
+			begins: "syncagent import nginx", on: "admin", with: map[string]string{"syncagent": "SYNCAGENT_CONFIG=fleet/keyless.yaml syncagent"},
+			before: "admin: syncagent services show >services.yaml; syncagent acl show >policy.txt; " + withoutAdminKey, then: "admin: syncagent get /config/nginx/demo",
 		},
 		{begins: "ssh root@web2", adapt: func(block string) string { deployWithoutWeb1(r, block); return block }},
 
@@ -152,9 +152,7 @@ func deployWithoutWeb1(r *reader, block string) {
 	setup, _, _ := strings.Cut(typedAgain(r.t, "docs/remote.md", "syncagent cert server"), "cp /etc/syncagent/ca.crt")
 	r.run("web2", strings.ReplaceAll(setup, "web1", "web2"))
 	r.run("lab", "cp /mnt/web2/root/etc/syncagent/ca.crt /mnt/"+outside+"/root/root/web2.crt") // these hosts have no sshd
-	trust, export, _ := strings.Cut(block, "\n")
-	r.run("admin", strings.Replace(trust, "ssh root@web2 cat /etc/syncagent/ca.crt", "cat web2.crt", 1))
-	r.host("admin").login += export
+	r.run("admin", strings.Replace(block, "ssh root@web2 cat /etc/syncagent/ca.crt", "cat web2.crt", 1))
 
 	r.run("web1", "systemctl stop syncagent")
 	r.host("admin").soon("syncagent put /config/release 2 --wait connected")

@@ -47,9 +47,17 @@ func (env *Env) readEnvironment(cmd *cobra.Command) error {
 	server, socket := env.Server, env.Socket // of the command line
 	adminKey := cmd.Flags().Lookup("admin-key")
 	env.defaultAdminKey = adminKey != nil && !adminKey.Changed && variableFor(cmd, adminKey) == AdminKeyVariable
+	env.readFleet(cmd)
+	if err := env.useClientAdminKey(cmd); err != nil {
+		return err
+	}
 	if err := SetFromEnvironment(cmd); err != nil {
 		return err
 	}
+	if cmd.Annotations[anyFleetKey] != "" && !env.GivenGlobal("config") {
+		env.ConfigFile = ""
+	}
+	env.useClientFile()
 	switch {
 	case socket != "":
 		env.Server = server // the command line overrides the variables for --server

@@ -57,6 +57,7 @@ func (env *Env) Dial() (*client.Client, error) {
 	if env.Program.Transport != nil {
 		h.Transport = env.Program.Transport
 	}
+	h.Transport = namingFleet{h.Transport, env.fleet.namedBy, env.hintWrongNetwork()}
 	h.Transport = startable{h.Transport, env.startCommand}
 	if env.Timeout > 0 {
 		h.Transport = idleTimeout{h.Transport, env.Timeout}
@@ -88,13 +89,26 @@ func (e startError) Unwrap() error        { return e.error }
 func (e startError) StartCommand() string { return e.command() }
 
 func (env *Env) dialAgent() (*client.Client, error) {
-	if env.Server.Address != "" {
-		return env.dialServers()
+	configured := env.Server.Address == "" && env.Socket == "" && !env.fleet.isClient
+	switch {
+	case configured:
+		return env.dialConfigured()
+	case env.fleet.err != nil:
+		return nil, env.fleet.err
+	case env.Socket != "":
+		return env.dialSocket(env.Socket)
 	}
-	if env.Socket != "" {
-		return client.Dial(env.Socket)
-	}
-	return env.dialConfigured()
+	return env.dialServers()
+}
+
+func (env *Env) dialSocket(path string) (*client.Client, error) {
+	return client.DialTargets(client.Target{Address: path, Network: env.fleet.network})
+}
+
+// AgentNetwork asks the agent for its network.
+func (env *Env) AgentNetwork(ctx context.Context) (string, error) {
+	status, err := Ask(ctx, env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	return status.GetNetwork(), err
 }
 
 // dialServers returns a client of the agents that --server names, with the certificates of the other flags.
@@ -102,6 +116,7 @@ func (env *Env) dialServers() (*client.Client, error) {
 	var targets []client.Target
 	for address := range strings.SplitSeq(env.Server.Address, ",") {
 		t := env.Server
+		t.Network = env.fleet.network
 		var socket bool
 		t.Address, socket = strings.CutPrefix(address, "unix:")
 		if socket && t.Address == "" || !socket && !strings.Contains(address, "://") {

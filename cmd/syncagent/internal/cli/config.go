@@ -19,6 +19,9 @@ const ClientOnly = false
 
 // LoadConfig reads the configuration that --config or its defaults name.
 func (env *Env) LoadConfig(overrides map[string]string) (config.Config, error) {
+	if err := env.CheckNoClientFile(); err != nil {
+		return config.Config{}, err
+	}
 	cfg, err := config.Load(config.Find(env.ConfigFile), overrides)
 	return cfg, env.withConfigHint(err)
 }
@@ -40,8 +43,11 @@ func (env *Env) withConfigHint(err error) error {
 const hintNotRemote = "this command needs the files of a host, which --server does not give: run it on a host of the network, or name its file with --config"
 
 // OptionalConfig is LoadConfig for commands that also work without a configuration: it then returns the defaults. A file that --config
-// names must exist. The private file of a fleet counts as none: the socket decides what other users may do.
+// names must exist. A client file counts as none, and so does the private file of a fleet: the socket decides what other users may do.
 func (env *Env) OptionalConfig() (config.Config, error) {
+	if env.fleet.isClient {
+		return config.Default(), nil
+	}
 	cfg, err := env.LoadConfig(nil)
 	private := errors.Is(err, fs.ErrPermission) && config.Find(env.ConfigFile) == config.SystemFile
 	if (errors.Is(err, fs.ErrNotExist) || private) && env.ConfigFile == "" {
@@ -93,9 +99,14 @@ func (env *Env) dialConfigured() (*client.Client, error) {
 		}
 		env.Warn("%v", err)
 		env.Hint("this command continues, because it only needs the socket; an agent that starts or reloads now refuses the file")
-		return client.Dial(socket)
+		return env.dialSocket(socket)
 	}
-	return client.Dial(cfg.API.Socket)
+	if env.ConfigFile != "" && env.fleet.err != nil && cfg.Network != "" { // as for a pipe, which only this has read
+		if err := env.RequireNetwork(cfg.Network, env.ConfigFile); err != nil {
+			return nil, err
+		}
+	}
+	return env.dialSocket(cfg.API.Socket)
 }
 
 // startCommand returns the command that starts the agent of this host, or nothing if that is unknown.
@@ -109,8 +120,11 @@ func (env *Env) startCommand() string {
 	return ""
 }
 
-// ConfiguredNetwork returns the network of this host's configuration, or nothing if it has none.
+// ConfiguredNetwork returns the network that the command names, or else that of this host's configuration, or nothing.
 func (env *Env) ConfiguredNetwork() (string, error) {
+	if env.fleet.network != "" {
+		return env.fleet.network, nil
+	}
 	cfg, err := env.OptionalConfig()
 	return cfg.Network, err
 }

@@ -8,12 +8,15 @@ import "syncagent/agent/client"
 const ClientOnly = true
 
 func (env *Env) dialConfigured() (*client.Client, error) {
+	if env.fleet.err != nil {
+		return nil, env.fleet.err
+	}
 	return nil, Usagef("this program is only a client, and needs --server").
-		WithHint("--server https://HOST:7426 --ca ca.crt --key-file FILE, or the variables SYNCAGENT_SERVER, SYNCAGENT_CA and SYNCAGENT_KEY_FILE")
+		WithHint("--server https://HOST:7426 --ca ca.crt --key-file FILE, or --config with a file of `syncagent config client`")
 }
 
-// ConfiguredNetwork returns nothing: a client has no configuration.
-func (env *Env) ConfiguredNetwork() (string, error) { return "", nil }
+// ConfiguredNetwork returns the network that the command names, or nothing.
+func (env *Env) ConfiguredNetwork() (string, error) { return env.fleet.network, nil }
 
 func (env *Env) startCommand() string { return "" }
 

@@ -9,6 +9,8 @@
 // Run and RunWith join the two. The usage line determines how many arguments the command takes and how shells complete them. Before
 // it runs, environment variables set the flags that the command line left out, and empty arguments are refused (arguments.go).
 //
+// --config also takes a client file. If that, a configuration or a deploy file names a network, no call reaches another (fleet.go).
+//
 // The help screen (help.go) has a few lines of Long, the usage, the examples, the flags and one link. Rules and rare cases belong in
 // the manual. The examples are paragraphs of shell commands, which the scripts of package main type.
 //

@@ -29,11 +29,12 @@ type Env struct {
 	Timeout    time.Duration // --timeout; 0: the default of each request
 	Deadline   time.Time     // of all waits together; zero: Timeout counts for each
 
+	fleet           fleet          // that the command means
 	args            []string       // the command line, without the name of the program
 	client          *client.Client // set by the first call of Agent
 	dialed          bool           // Dial was called
 	given, givenOwn []string       // the flags on the command line: all, and those that are not global
-	defaultAdminKey bool           // --admin-key comes from AdminKeyVariable
+	defaultAdminKey bool           // --admin-key comes from AdminKeyVariable or a client file
 	interrupted     *api.Error     // set by IfInterrupted; nil: an interruption leaves nothing under way
 }
 

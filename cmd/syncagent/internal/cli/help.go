@@ -17,7 +17,8 @@ const ManualDir = "/usr/share/doc/syncagent/docs/"
 // Conventions ends the help of the root command.
 const Conventions = `Every flag can also be set by an environment variable: SYNCAGENT_SOCKET for the global flag
 --socket, SYNCAGENT_PUT_MODE for --mode of put, and so on. Flags override the environment, and
-the environment overrides the config file. SYNCAGENT_ADMIN_KEY is the default of every --admin-key.
+the environment overrides the config file of a host, but not a client file. SYNCAGENT_ADMIN_KEY is
+the default of every --admin-key.
 
 Exit codes: 0 success, 1 error, 2 invalid usage, path, value, config or policy, 3 not found,
 4 denied, 5 agent unreachable, 6 precondition failed, 7 stored, but not yet on as many hosts

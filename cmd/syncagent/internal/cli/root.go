@@ -36,7 +36,7 @@ on every host. Each host can write what the policy allows, and all end up with t
 	}
 	f := root.PersistentFlags()
 	f.SortFlags = false
-	f.StringVar(&env.ConfigFile, "config", "", "config `FILE` (default: the user's, else /etc/syncagent/syncagent.yaml)")
+	f.StringVar(&env.ConfigFile, "config", "", "config `FILE` of a host or a client (default: the user's, else /etc/syncagent/syncagent.yaml)")
 	f.StringVar(&env.Socket, "socket", "", "`PATH` of the agent's socket (default: api.socket of the config)")
 	f.StringVar(&env.Server.Address, "server", "", "agents on other hosts: `URL,...` such as https://web1:7426; if one is down, the next is used")
 	f.StringVar(&env.Server.Cert, "cert", "", "client certificate `FILE` for --server (default: created from the identity key)")
@@ -121,8 +121,9 @@ func (env *Env) prepare(cmd *cobra.Command, words []string) error {
 		return err
 	}
 	switch s := env.Server; {
-	case ClientOnly && env.ConfigFile != "":
-		return NeedsLinux("--config")
+	case ClientOnly && env.fleet.err == nil && env.fleet.namedBy != "" && !env.fleet.isClient:
+		return NeedsLinux("the configuration of a host").WithHint("`syncagent config client` makes a client file for --config")
+	case env.fleet.isClient && env.fleet.err != nil: // Dial says what is wrong with it
 	case s.Address != "" && env.Socket != "":
 		return Usagef("--socket and --server exclude each other")
 	case s.Address == "" && (s.Cert != "" || s.Key != "" || s.CA != ""):

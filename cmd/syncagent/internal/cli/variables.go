@@ -38,8 +38,8 @@ func variableFor(cmd *cobra.Command, f *pflag.Flag) string {
 	return own
 }
 
-// HasDefaultAdminKey reports whether --admin-key comes from AdminKeyVariable. That is set for a whole session, so it does not show that
-// this command was meant to sign anything.
+// HasDefaultAdminKey reports whether --admin-key comes from AdminKeyVariable or a client file. Those are for a whole session, so it does not
+// show that this command was meant to sign anything.
 func (env *Env) HasDefaultAdminKey() bool { return env.defaultAdminKey }
 
 // SetFromEnvironment sets the flags that the command line did not. An empty variable counts as not set.

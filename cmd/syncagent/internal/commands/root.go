@@ -53,6 +53,7 @@ func Add(env *cli.Env, root *cobra.Command) {
 		nest(hostcmd.Config(),
 			hostcmd.ConfigCheck(env),
 			hostcmd.ConfigShow(env),
+			hostcmd.ConfigClient(env),
 			hostcmd.ConfigSchema(env),
 			hostcmd.ConfigPrepare(env),
 		),

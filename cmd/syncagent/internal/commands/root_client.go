@@ -16,12 +16,12 @@ import (
 )
 
 // ofHosts are the commands that only the program for Linux has.
-var ofHosts = strings.Fields(`agent apply backup cert compact config doctor init join leave mirror peers plan playground registrations reload
+var ofHosts = strings.Fields(`agent apply backup cert compact doctor init join leave mirror peers plan playground registrations reload
 	render restore-backup rollout save services status`)
 
 // Add builds the command tree of the client.
 func Add(env *cli.Env, root *cobra.Command) {
-	root.Long = "This program is only a client: name an agent with --server. These commands need the program for\nLinux: " +
+	root.Long = "This program is only a client: name an agent with --server or --config. These commands need the\nprogram for Linux: " +
 		strings.Join(ofHosts, ", ") + ".\n\n" + root.Long
 	root.Example = "  syncagent ls /conf --server https://web1:7426 --ca ca.crt --key-file me.key"
 	root.Annotations = cli.Manual("remote.md")
@@ -41,9 +41,13 @@ func Add(env *cli.Env, root *cobra.Command) {
 		datacmd.Import(env, nil),
 		datacmd.Export(env),
 	)
+	config := nest(hostcmd.Config(), hostcmd.ConfigClient(env))
+	config.Short, config.Example = "Make a client file", ""
+	addOfHosts(config, "check", "prepare", "schema", "show")
 	section(root, "setup", "Hosts and rights:",
 		statuscmd.Hosts(env),
 		aclCommand(env),
+		config,
 		nest(hostcmd.ID(env),
 			hostcmd.IDNew(env),
 		),
@@ -56,14 +60,15 @@ func Add(env *cli.Env, root *cobra.Command) {
 		versionCommand(env),
 	)
 	root.SetHelpCommandGroupID(cli.RareSection)
-	for _, name := range ofHosts {
-		root.AddCommand(&cobra.Command{
-			Use: name, Short: "This command needs the program for Linux", Hidden: true, DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
-			RunE: needsLinux("syncagent " + name),
-		})
-	}
+	addOfHosts(root, ofHosts...)
 }
 
-func needsLinux(what string) cli.RunFunc {
-	return func(*cobra.Command, []string) error { return cli.NeedsLinux(what) }
+// addOfHosts adds commands that only say where to find them.
+func addOfHosts(parent *cobra.Command, names ...string) {
+	for _, name := range names {
+		parent.AddCommand(&cobra.Command{
+			Use: name, Short: "This command needs the program for Linux", Hidden: true, DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error { return cli.NeedsLinux(cmd.CommandPath()) },
+		})
+	}
 }

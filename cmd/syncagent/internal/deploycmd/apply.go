@@ -62,7 +62,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	if env.Timeout > 0 {
 		env.Deadline = time.Now().Add(env.Timeout)
 	}
-	c, err := newComparison(args[0])
+	c, err := newComparison(env, args[0])
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"syncagent/agent/api"
 	"syncagent/agent/importer"
+	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/internal/deployrecord"
@@ -69,8 +70,8 @@ func commonPrefix(all []*values) string {
 	return importer.CommonPrefix(prefixes)
 }
 
-func newComparison(name string) (*comparison, error) {
-	f, err := readFile(name)
+func newComparison(env *cli.Env, name string) (*comparison, error) {
+	f, err := readFile(env, name)
 	if err != nil {
 		return nil, err
 	}

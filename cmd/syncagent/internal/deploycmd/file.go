@@ -36,6 +36,7 @@ const (
 // file is a deploy file. After readFile, its names of files and directories lead there from the working directory.
 type file struct {
 	Name        string       `yaml:"name"`
+	Network     string       `yaml:"network"`
 	Policy      string       `yaml:"policy"`
 	Services    string       `yaml:"services"`
 	Directories []*directory `yaml:"directories"`
@@ -60,12 +61,13 @@ type directory struct {
 	selection *filter.Filter
 }
 
-const fileHint = "the file has name, policy, services and directories; a directory has dir, prefix, include, exclude, mode, follow_links, make_private and yes"
+const fileHint = "the file has name, network, policy, services and directories; a directory has dir, prefix, include, exclude, mode, follow_links, make_private and yes"
 
 // goTypes matches where the parser names our types.
 var goTypes = lazyregexp.New(` (in type|into) \S*deploycmd\.\w+`)
 
-func readFile(name string) (*file, error) {
+// readFile reads a deploy file. If that names a network, all later calls of env fail at an agent of another.
+func readFile(env *cli.Env, name string) (*file, error) {
 	text, err := cli.ReadFile("deploy file", name, maxFileBytes)
 	if err != nil {
 		return nil, err
@@ -74,7 +76,10 @@ func readFile(name string) (*file, error) {
 	if err := cmp.Or(f.decode(text), f.complete()); err != nil {
 		return nil, api.Errorf(api.CodeBadConfig, "%s: %s", name, goTypes().ReplaceAllString(err.Error(), "")).WithHint(fileHint)
 	}
-	return f, nil
+	if f.Network == "" {
+		return f, nil
+	}
+	return f, env.RequireNetwork(f.Network, name)
 }
 
 func (f *file) decode(text []byte) error {
@@ -106,6 +111,9 @@ func (f *file) complete() error {
 		if _, err := deployrecord.ParseName(f.Name); err != nil {
 			return err
 		}
+	}
+	if _, err := record.ParseNetworkID(f.Network); err != nil && f.Network != "" {
+		return fmt.Errorf("network: %w", err)
 	}
 	f.Policy, f.Services = f.beside(f.Policy), f.beside(f.Services)
 	for n, d := range f.Directories {

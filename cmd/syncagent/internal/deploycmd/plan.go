@@ -36,7 +36,8 @@ func Plan(env *cli.Env) *cobra.Command {
 the hosts that would reload. Change nothing, and print no private value. The exit code is 10 if
 anything differs, and 6 if apply would refuse. FILE is YAML, and each of its settings is optional:
 
-  {name: web, policy: policy.txt, services: services.yaml, directories: [{dir: conf, prefix: /conf}]}`,
+  {name: web, network: ID, policy: policy.txt, services: services.yaml,
+   directories: [{dir: conf, prefix: /conf}]}`,
 		Example:     `  syncagent plan deploy.yaml`,
 		Annotations: cli.Manual("git.md"),
 		RunE:        cli.RunWith(env, runPlan, &o),
@@ -51,7 +52,7 @@ anything differs, and 6 if apply would refuse. FILE is YAML, and each of its set
 }
 
 func runPlan(ctx context.Context, env *cli.Env, args []string, o planOptions) error {
-	c, err := newComparison(args[0])
+	c, err := newComparison(env, args[0])
 	if err != nil {
 		return err
 	}

@@ -39,8 +39,8 @@ func Save(env *cli.Env) *cobra.Command {
 		SuggestFor: []string{"pull"},
 		Short:      "Save the fleet's policy and services into a repository",
 		Long: `Write the policy and the services in force to the files that the deploy file FILE names. If FILE does
-not exist or names neither, create policy.txt and services.yaml beside it, and name them in FILE.
-Write nothing if a file has changes that were never applied.`,
+not exist or names neither, create policy.txt and services.yaml beside it, and name them and the
+network in FILE. Write nothing if a file has changes that were never applied.`,
 		Example:     `  syncagent save deploy.yaml`,
 		Annotations: cli.Manual("git.md#set-up-the-repository"),
 		RunE:        cli.RunWith(env, runSave, &o),
@@ -97,7 +97,7 @@ func runSave(ctx context.Context, env *cli.Env, args []string, o saveOptions) er
 func findSaved(ctx context.Context, env *cli.Env, name string, o saveOptions) (files []*savedFile, err error) {
 	f := &file{name: name}
 	if exists(name) {
-		f, err = readFile(name)
+		f, err = readFile(env, name)
 	}
 	if err != nil {
 		return nil, err
@@ -128,6 +128,13 @@ func findSaved(ctx context.Context, env *cli.Env, name string, o saveOptions) (f
 	}
 	if !starts {
 		return files, nil
+	}
+	if f.Network == "" {
+		network, err := env.AgentNetwork(ctx)
+		if err != nil {
+			return nil, err
+		}
+		settings = "network: " + network + "\n" + settings
 	}
 	text, err := withSettings(name, settings)
 	return append(files, &savedFile{Part: partDeploy, Name: name, text: text}), err

@@ -49,9 +49,9 @@ func (c *comparison) comparePolicy(ctx context.Context, env *cli.Env, o policyed
 		return err
 	}
 	c.policy, err = policyedit.NewPlan(ctx, env, c.Policy, o, next, c.records.latest.Files.Policy)
-	if api.CodeOf(err) == api.CodeWrongNetwork { // that line is all that keeps a repository from the wrong fleet
+	if api.CodeOf(err) == api.CodeWrongNetwork { // the policy file has a network line
 		return api.ErrorOf(err).WithHint("check that this is the fleet you mean\n" +
-			"for a second fleet, copy the deploy file, name a new policy file in the copy, and run `syncagent save` with it")
+			"for a second fleet, copy the deploy file, name that network and a new policy file in the copy, and run `syncagent save` with it")
 	}
 	if err != nil {
 		return err

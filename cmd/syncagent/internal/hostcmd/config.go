@@ -1,5 +1,3 @@
-//go:build linux && !client
-
 package hostcmd
 
 import (
@@ -12,7 +10,7 @@ import (
 func Config() *cobra.Command {
 	return &cobra.Command{
 		Use:   "config",
-		Short: "Check or show the configuration, or print its schema",
+		Short: "Check or show the configuration, or make a client file",
 		Example: `  # After an edit of syncagent.yaml
   syncagent config check && syncagent reload`,
 		Annotations: cli.Manual("reference.md#configuration"),

@@ -44,6 +44,13 @@ from starting, joining or writing its files.`,
 }
 
 func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheckOptions) error {
+	client, err := env.ClientFile()
+	if err != nil {
+		return err
+	}
+	if client != nil {
+		return checkClientFile(env)
+	}
 	cfg, err := env.CheckConfig()
 	if err != nil {
 		return err
@@ -83,6 +90,15 @@ func runConfigCheck(ctx context.Context, env *cli.Env, _ []string, o configCheck
 			env.Note("closed until this is fixed: %s", part)
 		}
 	})
+	return nil
+}
+
+// checkClientFile checks the servers and reads the keys, as every command does before it connects.
+func checkClientFile(env *cli.Env) error {
+	if _, err := env.Dial(); err != nil {
+		return err
+	}
+	env.Show(map[string]any{"file": env.ConfigFile, "ok": true}, func() { env.Passed("%s: ok", env.ConfigFile) })
 	return nil
 }
 

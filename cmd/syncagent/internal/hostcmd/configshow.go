@@ -32,6 +32,9 @@ defaults. The environment is that of this command; the agent's may differ.`,
 }
 
 func runConfigShow(_ context.Context, env *cli.Env, _ []string, o configShowOptions) error {
+	if err := env.CheckNoClientFile(); err != nil {
+		return err
+	}
 	if o.origin {
 		settings, err := config.Settings(config.Find(env.ConfigFile))
 		cli.ShowTable(env, settings, func(s config.Setting) any { return settingJSON(s) }, []string{"SETTING", "VALUE", "SET BY"},

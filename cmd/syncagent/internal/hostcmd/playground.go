@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,13 +18,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/text/lazyregexp"
 	"syncagent/internal/text/shell"
 )
 
 const playgroundIntro = `
 Three agents are running: web1, web2 and web3. Try this in another terminal:
 
-%[3]s  export SYNCAGENT_CONFIG=%[1]s/web1/syncagent.yaml
+%[3]s  export %[4]s
+  export SYNCAGENT_CONFIG=%[1]s/web1/syncagent.yaml
   echo world | syncagent put /hello -
   cat %[1]s/web3/files/hello                # a file on another host
   echo changed > %[1]s/web2/files/hello     # edit it on a third one
@@ -51,11 +54,7 @@ var playgroundHosts = []string{"web1", "web2", "web3"}
 
 // runPlayground runs the agents in this process, by the command lines that an operator types.
 func runPlayground(ctx context.Context, env *cli.Env, _ []string) (err error) {
-	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCAGENT_") { // settings for other agents
-			_ = os.Unsetenv(name)
-		}
-	}
+	emptied := clearVariables()
 	base := os.TempDir()
 	if len(base) > 60 {
 		base = "/tmp" // the path of a socket has at most 107 bytes
@@ -93,8 +92,8 @@ func runPlayground(ctx context.Context, env *cli.Env, _ []string) (err error) {
 		case <-try.C:
 			if _, err := runLine(ctx, env, admit...); err == nil {
 				try.Stop()
-				env.ConfigFile = filepath.Join(dir, playgroundHosts[0], "syncagent.yaml")
-				fmt.Fprintf(env.Stdout, playgroundIntro, shell.Quote(dir), env.PageAddress(), pathLine)
+				first := &cli.Env{ConfigFile: filepath.Join(dir, playgroundHosts[0], "syncagent.yaml")}
+				fmt.Fprintf(env.Stdout, playgroundIntro, shell.Quote(dir), first.PageAddress(), pathLine, emptied)
 			}
 		case <-ctx.Done():
 			return nil
@@ -102,6 +101,26 @@ func runPlayground(ctx context.Context, env *cli.Env, _ []string) (err error) {
 			return err
 		}
 	}
+}
+
+// ourVariable matches the variables with settings for other agents.
+var ourVariable = lazyregexp.New(`^SYNCAGENT_\w+$`)
+
+// clearVariables removes the settings for other agents from this process. It returns the arguments of export that empty them in another
+// shell of this user, with the two that name an agent in any case.
+func clearVariables() string {
+	emptied := []string{"SYNCAGENT_SERVER=", "SYNCAGENT_SOCKET="}
+	for _, v := range os.Environ() {
+		name, _, _ := strings.Cut(v, "=")
+		if !ourVariable().MatchString(name) {
+			continue
+		}
+		_ = os.Unsetenv(name)
+		if name != "SYNCAGENT_CONFIG" && !slices.Contains(emptied, name+"=") {
+			emptied = append(emptied, name+"=")
+		}
+	}
+	return strings.Join(emptied, " ")
 }
 
 // putOnPath returns a line that makes syncagent mean this program in another shell, or nothing if it does already.

@@ -77,7 +77,10 @@ type layout struct {
 // newLayout follows --dir or --config. Without them, root gets the system's folders, and other users those of the XDG base
 // directory specification.
 func newLayout(env *cli.Env, dir string) (layout, error) {
-	file := env.ConfigFile
+	if err := env.CheckNoClientFile(); err != nil && (dir == "" || env.GivenGlobal("config")) {
+		return layout{}, err
+	}
+	file := env.HostConfig()
 	if dir != "" {
 		file = cmp.Or(file, filepath.Join(dir, "syncagent.yaml"))
 		if !sameFolder(dir, filepath.Dir(file)) {

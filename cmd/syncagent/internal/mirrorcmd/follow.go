@@ -30,6 +30,9 @@ const triggersAgain = 2 * time.Second
 // followPrefix keeps a directory, or the file of a single value, until ctx ends. Before is the mirror that it replaces, or nil.
 func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, prefix, dir string, f mirrorOptions, before *mirrors.Mirror) error {
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
+	if err := env.CheckNetwork(ctx, client); err != nil {
+		return err
+	}
 	set, s, err := mirrorSettings(env, prefix, dir, f)
 	if err != nil {
 		return err
@@ -111,6 +114,9 @@ func followTemplate(ctx context.Context, env *cli.Env, from, file string, f rend
 	defer time.AfterFunc(startWait, agent.NotifyReady).Stop()
 	t, store, err := templateFrom(env, from, file, f)
 	if err != nil {
+		return err
+	}
+	if err := env.CheckNetwork(ctx, store.Client); err != nil {
 		return err
 	}
 	standIn, err := newTemplate(env, t, store, f)

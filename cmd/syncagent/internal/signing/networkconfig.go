@@ -23,7 +23,7 @@ import (
 // nobody named counts only if it is for the same one.
 func FindNetwork(ctx context.Context, env *cli.Env) (*Network, error) {
 	cfg, noConfig := env.LoadNetworkConfig()
-	optional := env.ConfigFile == "" && (env.Server.Address != "" || env.Socket != "")
+	optional := env.HostConfig() == "" && (env.ConfigFile != "" || env.Server.Address != "" || env.Socket != "")
 	if noConfig != nil && !optional {
 		return nil, noConfig
 	}

@@ -64,7 +64,8 @@ func runDoctor(ctx context.Context, env *cli.Env, args []string, o doctorOptions
 	}
 	cfg, err := env.LoadConfig(env.ConfigOverrides())
 	noHost := env.ConfigFile == "" && (errors.Is(err, fs.ErrNotExist) || (err == nil && cfg.Network == ""))
-	if noHost && env.IsRemote() && o == (doctorOptions{}) {
+	isClient := env.CheckNoClientFile() != nil
+	if (isClient || (noHost && env.IsRemote())) && o == (doctorOptions{}) {
 		return diagnoseRemote(ctx, env)
 	}
 	if err != nil {
