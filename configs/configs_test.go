@@ -238,6 +238,15 @@ func TestUnitsAreValid(t *testing.T) {
 	}
 }
 
+// The services file enables instances without a daemon-reload, so multi-user.target does not order them.
+func TestServicesStopAfterTheHostHasLeftTheLists(t *testing.T) {
+	for _, unit := range []string{"syncagent-mirror@.service", "syncagent-render@.service"} {
+		if !strings.Contains(read(t, unit), "\nBefore=syncagent-shutdown.service\n") {
+			t.Errorf("%s may stop first", unit)
+		}
+	}
+}
+
 // What the documents promise of the service needs these: local_rules the callers' users, api.socket_group a chown, a check mounts.
 func TestSandboxLeavesWhatIsPromised(t *testing.T) {
 	unit := read(t, "syncagent.service")
