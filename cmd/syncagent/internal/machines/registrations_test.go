@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"bytes"
 	"fmt"
 	"testing"
 
@@ -18,15 +17,13 @@ func TestRegistrationsOnSickHosts(t *testing.T) {
 	}
 	const onlyA = `probe: 'test $HOST = a'`
 
-	t.Log("no host registers, also when the command is repeated")
+	t.Log("no host registers")
 	register("ttl: 1m, probe: 'false'")
 	r.expect("apply", cli.ExitReplicas, "none of them has registered", "registration db: its probe fails")
-	r.expect("apply --timeout 3s", cli.ExitReplicas, "none of them has registered")
-	edit := r.hosts[0].command("services", "edit", "--wait", "all", "--timeout", "3s")
-	edit.Env = append(edit.Env, "VISUAL=true", "EDITOR=true")
-	if says, _ := edit.CombinedOutput(); !bytes.Contains(says, []byte("none of them has registered")) {
-		t.Errorf("an edit without a change says: %s", says)
-	}
+
+	t.Log("later deploys do not wait for it")
+	r.write("app/conf", "other")
+	r.expect("apply", cli.ExitOK)
 
 	t.Log("one host is enough")
 	register("ttl: 1m, " + onlyA)

@@ -24,11 +24,9 @@ const registerWait = 10 * time.Second
 // registrations has the names of the registrations of which --wait expects a value, by the peer ID of each host that has them.
 type registrations map[string][]string
 
-// expectedRegistrations returns those that the file adds or changes. If it is published already, the command is a repetition, and
-// expects all. An unrelated change does not fail for a service that has no host yet.
+// expectedRegistrations returns those that the file adds or changes. Later runs do not fail for a service that has no host yet.
 func (c *comparison) expectedRegistrations() registrations {
 	all, old, next := registrations{}, signedRoles{}, rolesOf(&c.file)
-	repeats := c.isPublished()
 	for _, h := range services.HostsOf(c.policy) {
 		if c.running.apart[h.Key.String()] {
 			continue
@@ -38,20 +36,9 @@ func (c *comparison) expectedRegistrations() registrations {
 			unchanged := func(other spec.Registration) bool {
 				return other.Title() == r.Title() && len(spec.Diff(&other, &r)) == 0
 			}
-			if repeats || !slices.ContainsFunc(before, unchanged) {
+			if !slices.ContainsFunc(before, unchanged) {
 				all[h.Key.String()] = append(all[h.Key.String()], r.Title())
 			}
-		}
-	}
-	return all
-}
-
-// allRegistrations returns those of a published file.
-func allRegistrations(s *services.Signed, hosts []services.Host) registrations {
-	all, roles := registrations{}, signedRoles{}
-	for _, h := range hosts {
-		for _, r := range roles.of(s, h).registrations {
-			all[h.Key.String()] = append(all[h.Key.String()], r.Title())
 		}
 	}
 	return all
@@ -87,9 +74,9 @@ func (r registrations) lacking(hosts []*apiv1.Host) (lines []string) {
 	for _, h := range hosts {
 		report := h.GetReport()
 		for _, name := range r[h.GetPeerId()] {
-			ever, hasEntry := report.GetEverRegistered()[api.RegistrationID(name)]
+			_, hasEntry := report.GetEverRegistered()[api.RegistrationID(name)]
 			switch {
-			case ever, isV010(report): // 0.10.0 refuses a file with a new probe that fails
+			case isV010(report): // 0.10.0 refuses a file with a new probe that fails
 				written[name] = true
 			case hasEntry && len(faults[name]) == 0:
 				faults[name] = registrationAlarms(h)
@@ -98,7 +85,8 @@ func (r registrations) lacking(hosts []*apiv1.Host) (lines []string) {
 	}
 	var alarms []string
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
-		if !written[name] {
+		wrote := func(h *apiv1.Host) bool { return h.GetReport().GetEverRegistered()[api.RegistrationID(name)] } // perhaps before this run
+		if !written[name] && !slices.ContainsFunc(hosts, wrote) {
 			lines = append(lines, "registration "+name)
 			alarms = append(alarms, faults[name]...)
 		}

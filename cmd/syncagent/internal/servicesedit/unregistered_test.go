@@ -32,3 +32,12 @@ func TestOneHostThatRegistersIsEnough(t *testing.T) {
 		}
 	}
 }
+
+func TestHostThatHadTheRegistrationBeforeCounts(t *testing.T) {
+	web := func(id string, ever bool) *apiv1.Host {
+		return &apiv1.Host{PeerId: id, Report: &apiv1.HostReport{Revision: 2, EverRegistered: map[uint64]bool{api.RegistrationID("web"): ever}}}
+	}
+	if got := (registrations{"new": {"web"}}).lacking([]*apiv1.Host{web("new", false), web("old", true)}); len(got) > 0 {
+		t.Errorf("got %q", got)
+	}
+}
