@@ -51,6 +51,9 @@ func runEdit(ctx context.Context, env *cli.Env, args []string, o writer.Options)
 	if err != nil {
 		return err
 	}
+	if opened.GetRegistration() && opened.GetExpires() == nil { // the edited value would stay when its host is removed
+		return api.RegistrationError(path)
+	}
 	if err := w.CheckRights(ctx, path); api.CodeOf(err) == api.CodeDenied { // other errors may pass while the user types
 		return err
 	}
