@@ -3,6 +3,8 @@ package crdtstore
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"syncagent/crdtstore/internal/apply"
@@ -40,6 +42,44 @@ func (s *Store) RecantAhead(ctx context.Context, confirmed bool) (Recanted, erro
 		return Recanted{}, fmt.Errorf("%w: this host's clock may be behind, and no connected peer has the same time", ErrClock)
 	}
 	return ahead, s.compactor.Recant(ctx)
+}
+
+// ConfirmClock says that a peer has the time of this host's clock. Agent time is set back to it if only registrations are dated later.
+func (s *Store) ConfirmClock(ctx context.Context) error {
+	if !s.loop.AwaitsConfirmation() {
+		return nil
+	}
+	return s.loop.RunTask(ctx, func(t *apply.Turn) error { return t.JudgeClock(true) })
+}
+
+// RecantRegistrations is RecantAhead for a confirmed agent time, if registrations are all that it would take back. Other writes need an
+// operator, who has to repeat them. First it calls before with the paths, where older versions count again.
+//
+// It reads rows only once after each start and each step of the clock.
+func (s *Store) RecantRegistrations(ctx context.Context, before func(paths []string) error) error {
+	jumps := s.clock.Jumps()
+	if s.recantedAt.Load() == jumps {
+		return nil
+	}
+	var ahead Recanted
+	may, err := s.loop.EndsAhead()
+	if err == nil && may {
+		ahead, err = s.loop.FindAhead()
+	}
+	if err != nil {
+		return err
+	}
+	if len(ahead.Registered) > 0 && !ahead.Ordinary {
+		if err := before(slices.Sorted(maps.Keys(ahead.Registered))); err != nil {
+			return err
+		}
+		if err := s.compactor.Recant(ctx); err != nil {
+			return err
+		}
+		s.log.Info("withdrew the registrations that were written while the clock was ahead", "paths", len(ahead.Registered))
+	}
+	s.recantedAt.Store(jumps)
+	return nil
 }
 
 // ClockAhead returns by how much agent time is ahead of this host's clock, and, if writes are refused because of that,

@@ -1,8 +1,12 @@
 package crdtstore
 
 import (
+	"errors"
+	"slices"
 	"testing"
 	"time"
+
+	"syncagent/internal/record"
 )
 
 // correctedPair returns two hosts. The clock of b has been three minutes ahead, and before has run in that time.
@@ -19,7 +23,7 @@ func correctedPair(t *testing.T, before func(a, b *node)) (n *testNet, a, b *nod
 func TestCorrectedClockJudgesNewValues(t *testing.T) {
 	t.Parallel()
 	beat := func(a, b *node) {
-		a.write(Op{Path: "/backend", Value: []byte("up"), Expires: a.AgentTime().Add(time.Minute), Registration: true})
+		a.register("/backend", "up")
 		b.pull(a)
 	}
 	n, a, b := correctedPair(t, beat)
@@ -65,5 +69,100 @@ func TestCorrectedClockHidesNoVersion(t *testing.T) {
 	}
 	if b.put("/x", "newer"); b.get("/x") != "newer" {
 		t.Errorf("after a put, /x shows %q", b.get("/x"))
+	}
+}
+
+func (nd *node) register(path, text string) record.Version {
+	return nd.write(Op{Path: path, Value: []byte(text), Expires: nd.AgentTime().Add(time.Minute), Registration: true})
+}
+
+// recantRegistrations returns the paths that were taken back.
+func (nd *node) recantRegistrations(t *testing.T) (paths []string) {
+	err := nd.RecantRegistrations(t.Context(), func(some []string) error {
+		paths = some
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return paths
+}
+
+func TestRegistrationsFromTheFutureNeedNoOperator(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	a.put("/x", "good")
+	a.clock.setOffset(time.Hour)
+	ahead := a.register("/backend", "ahead")
+	b.pull(a)
+	a.clock.setOffset(0)
+	a.ClockAhead()
+	eventually(t, "agent time follows", func() bool { return aheadOf(n, a.AgentTime().UnixMilli()) < time.Minute })
+	a.register("/backend", "up")
+	b.pull(a)
+	if got := b.get("/backend"); got != "up" {
+		t.Errorf("after the correction b shows %q", got)
+	}
+
+	a.stop() // before a peer has confirmed the clock
+	a = n.start("a", a.disk)
+	if got := a.recantRegistrations(t); !slices.Equal(got, []string{"/backend"}) {
+		t.Errorf("it has taken back %q", got)
+	}
+	b.pull(a)
+	b.compact()
+	a.caughtUpNow()
+	snapshot, err := a.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snapshot.Close()
+	if got, err := snapshot.Outcome("/backend", ahead, true); got != OutcomeReplaced || err != nil {
+		t.Errorf("a file with that version would wait for it: %v, %v", got, err)
+	}
+	n.clock.advance(55 * time.Minute)
+	for _, nd := range []*node{a, b} {
+		nd.put("/turn", "v")
+		nd.settle()
+		if backend, x := nd.get("/backend"), nd.get("/x"); backend != "-" || x != "good" {
+			t.Errorf("when the time has come, %s shows %q and %q", nd.name, backend, x)
+		}
+	}
+}
+
+func TestG4_OrdinaryWriteFromTheFutureIsNotTakenBackWithRegistrations(t *testing.T) {
+	t.Parallel()
+	_, a, _, _ := three(t, 1)
+	a.clock.setOffset(time.Hour)
+	a.register("/backend", "ahead")
+	a.put("/x", "ahead")
+	a.clock.setOffset(0)
+	_, err := a.Write(t.Context(), []Op{{Path: "/y"}})
+	if confirmed := a.ConfirmClock(t.Context()); !errors.Is(err, ErrClock) || confirmed != nil || a.get("/x") != "ahead" {
+		t.Errorf("/x shows %q, after %v and %v", a.get("/x"), err, confirmed)
+	}
+	if _, err := a.ResetClock(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := a.recantRegistrations(t); len(got) > 0 {
+		t.Errorf("it has taken back %q", got)
+	}
+}
+
+func TestRegistrationsOfOthersHoldAgentTimeUntilAPeerConfirmsTheClock(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	a.clock.setOffset(time.Hour)
+	b.clock.setOffset(time.Hour)
+	a.register("/backend", "ahead")
+	b.pull(a)
+	b.clock.setOffset(0)
+	b.ClockAhead()
+	eventually(t, "the verdict", b.loop.AwaitsConfirmation)
+	if got := b.get("/backend"); got != "ahead" {
+		t.Errorf("its clock may be behind, but b shows %q", got)
+	}
+	if err := b.ConfirmClock(t.Context()); err != nil || aheadOf(n, b.AgentTime().UnixMilli()) > time.Minute {
+		t.Errorf("agent time is %s ahead: %v", aheadOf(n, b.AgentTime().UnixMilli()), err)
 	}
 }

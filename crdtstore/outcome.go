@@ -54,7 +54,21 @@ func (n *Snapshot) Outcome(path string, v record.Version, reads bool) (Outcome, 
 	case shown.Compare(v) >= 0: // v may be lost for good
 		return OutcomeReplaced, nil
 	}
-	return OutcomePending, nil
+	return n.outcomeOfLater(k, v)
+}
+
+// outcomeOfLater is Outcome for a version above the one that is shown. If it is dated in the future, a file can only have it from the time
+// before a reset of the clock. If a sync has not brought it either, its author has recanted it.
+func (n *Snapshot) outcomeOfLater(k record.Tag, v record.Version) (Outcome, error) {
+	caughtUp := n.s.syncedAt() != 0 || n.policy.MemberCount() <= 1
+	if n.rules().Due(v) || !caughtUp {
+		return OutcomePending, nil
+	}
+	s, err := n.readSlot(k, v)
+	if err != nil || (s != nil && s.State != view.Void) {
+		return OutcomePending, err
+	}
+	return OutcomeReplaced, nil
 }
 
 // outcomeOfCovered is Outcome for a version that an order covers. A mirror keeps its file for as long as the store would keep the value.

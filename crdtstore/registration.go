@@ -3,10 +3,13 @@ package crdtstore
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"syncagent/acl"
+	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 	"syncagent/internal/record"
+	"syncagent/internal/selfpath"
 )
 
 // OwnValue returns the value that wins a path if this agent has written it, and otherwise nil. The agent need not be able to read the
@@ -29,13 +32,7 @@ func (n *Snapshot) OwnValue(path string) (value *Item, registration bool, err er
 }
 
 // isRegistration reports whether a slot is known to be the value or the delete of a registration.
-func (n *Snapshot) isRegistration(s *view.Slot) bool {
-	if !s.Has() {
-		return false
-	}
-	c, err := s.Read(n.read)
-	return err == nil && c.IsRegistration()
-}
+func (n *Snapshot) isRegistration(s *view.Slot) bool { return s.IsRegistration(n.read) }
 
 // Registered reports whether the value of a path is a registration. Without a value, the last one counts that this agent still holds,
 // even if it has expired or is void.
@@ -58,6 +55,47 @@ func (n *Snapshot) Registered(path string) (bool, error) {
 		}
 	}
 	return false, failed
+}
+
+// AuthorRemoved reports whether a version must not outlast its author in a file, and the author has left, see hasLeft. The first
+// holds for a registration, a value with a TTL and a void one. If the store has dropped the version, the last value of the path stands for it.
+func (n *Snapshot) AuthorRemoved(path string, v record.Version) (bool, error) {
+	k := n.s.network.PathKey(path)
+	s, err := schema.ReadSlot(n.view, k, v)
+	if err != nil || (s != nil && n.policy.MayWrite(s.Author, s.Tags)) {
+		return false, err
+	}
+	err = n.scanSlots(k[:], nil, true, func(_ []byte, last *view.Slot) (bool, error) {
+		other := s != nil && last.Author != s.Author
+		if other || !last.Has() || last.Load(n.read) != nil || last.Kind == record.KindDelete {
+			return true, nil //nolint:nilerr // an earlier version may be intact
+		}
+		s = last
+		return false, nil
+	})
+	if err != nil || s == nil || n.policy.MayWrite(s.Author, s.Tags) || !n.hasLeft(s.Author, path) {
+		return false, err
+	}
+	return s.HasTTL() || n.isRegistration(s) || !n.policy.Allowed(s.Author, s.Tags, s.Version), nil
+}
+
+// hasLeft reports whether a host that may not write a path is retired or revoked, or outside a group that writes there. A host that only
+// has a new name, or whose rule is gone, is as healthy as it was.
+func (n *Snapshot) hasLeft(host record.PublicKey, path string) bool {
+	if !n.policy.Live(host) {
+		return true
+	}
+	groupWrites := false
+	for _, r := range n.policy.File().Rules {
+		if r.Op&acl.Write == 0 || r.Path == "/" || !selfpath.Overlap(r.Path, path) {
+			continue
+		}
+		if selfpath.In(r.Path) && n.policy.MayWritePath(host, selfpath.Expand(r.Path, n.policy.Alias(host))) {
+			return false
+		}
+		groupWrites = groupWrites || strings.HasPrefix(r.Subject, "@")
+	}
+	return groupWrites
 }
 
 // markRegistered sets Registration in an earlier state of a path, which may be nil, if the path belongs to a registration.

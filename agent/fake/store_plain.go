@@ -66,6 +66,8 @@ func (*snapshot) Erased(string, record.Version) bool { return false }
 
 func (*snapshot) Registered(string) (bool, error) { return false, nil }
 
+func (*snapshot) AuthorRemoved(string, record.Version) (bool, error) { return false, nil }
+
 func (*snapshot) Revoked(string, record.Version) (bool, error) { return false, nil }
 
 func (*snapshot) StrandedOrWithdrawn(context.Context, *acl.Policy, func(crdtstore.StrandedValue) error) error {

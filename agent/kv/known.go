@@ -160,6 +160,9 @@ func explain(snap Snapshot, answer *apiv1.KnownResponse_Answer, path string, v, 
 	if !v.IsZero() {
 		answer.Revoked, err = snap.Revoked(path, v)
 	}
+	if err == nil && !v.IsZero() && !visible {
+		answer.AuthorRemoved, err = snap.AuthorRemoved(path, v)
+	}
 	if err == nil {
 		answer.Rollout, err = snap.ByRollout(path, shown)
 		answer.MissedRollout = !answer.GetRollout() && snap.Missed(path, shown)

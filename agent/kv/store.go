@@ -87,6 +87,7 @@ type Snapshot interface {
 	Revoked(path string, v record.Version) (bool, error)
 	Erased(path string, v record.Version) bool
 	Registered(path string) (bool, error)
+	AuthorRemoved(path string, v record.Version) (bool, error)
 
 	// What the snapshot lacks.
 	Lookup(path string) (crdtstore.Lookup, error)

@@ -8,6 +8,8 @@
 //
 // The kernel chooses {address}. When that changes, the Registry has the probe run early, and keeps the old value until the new one is written.
 //
+// A host may register before the network has set its clock. See MendClock for how that is undone.
+//
 // A host that is put out may be off, so the command that changes the policy removes its values. It recognises them by a mark, see
 // record.Entry.IsRegistration.
 package registration

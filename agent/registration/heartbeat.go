@@ -58,8 +58,7 @@ func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool
 	case failure != "":
 		now.failure = failure
 	default:
-		expires := r.o.Store.AgentTime().Add(v.TTL)
-		if err := r.write(ctx, v, expires); err != nil {
+		if expires, err := r.writeFor(ctx, v, v.TTL); err != nil {
 			now.failure = err.Error()
 		} else {
 			now.renewed, now.last = true, renewal{v.filled, expires}
@@ -89,7 +88,8 @@ func (r *Registry) follow(ctx context.Context, v value) beat {
 	if i < 0 || v.err != nil || (r.settled[i].err == nil && r.settled[i].filled == v.filled) {
 		return b
 	}
-	renamed := b.last.address == v.address && b.last.filled != v.filled && b.last.expires.After(r.o.Store.AgentTime())
+	left := b.last.expires.Sub(r.o.Store.AgentTime()) // above the TTL if the clock was set back
+	renamed := b.last.address == v.address && b.last.filled != v.filled && left > 0 && left <= v.TTL
 	if renamed && r.put(ctx, v, b.last.expires) == nil {
 		b.last.filled = v.filled
 		return b

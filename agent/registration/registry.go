@@ -288,7 +288,7 @@ func (r *Registry) keep(ctx context.Context, v value) (registered bool, err erro
 	}
 	if v.TTL > 0 {
 		if stored != nil && stored.Expires.IsZero() { // it was a fact, which would stay if the probe never passed
-			err = r.write(ctx, v, r.o.Store.AgentTime().Add(v.TTL))
+			_, err = r.writeFor(ctx, v, v.TTL)
 		}
 		return stored != nil, err
 	}
@@ -299,11 +299,7 @@ func (r *Registry) keep(ctx context.Context, v value) (registered bool, err erro
 			return true, nil
 		}
 	}
-	var expires time.Time
-	if most > 0 {
-		expires = r.o.Store.AgentTime().Add(most)
-	}
-	err = r.write(ctx, v, expires)
+	_, err = r.writeFor(ctx, v, most)
 	return err == nil, err
 }
 
@@ -324,6 +320,19 @@ func (r *Registry) stored(path string) (own *crdtstore.Item, marked bool, err er
 	}
 	defer snapshot.Close()
 	return snapshot.OwnValue(path)
+}
+
+// writeFor writes a value that expires after some time, or never if that is zero. The store may follow a corrected clock just before it takes
+// the write. The value would then last for as long as the clock was ahead, so it is written again.
+func (r *Registry) writeFor(ctx context.Context, v value, lifetime time.Duration) (expires time.Time, err error) {
+	for {
+		if lifetime > 0 {
+			expires = r.o.Store.AgentTime().Add(lifetime)
+		}
+		if err := r.write(ctx, v, expires); err != nil || !expires.After(r.o.Store.AgentTime().Add(lifetime)) {
+			return expires, err
+		}
+	}
 }
 
 // write is put, unless the host may have lost the entry with a group.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,16 @@ type testHost struct {
 	peers  []Peer
 	alarms map[string]string
 	judged bool // JudgeClock was called
+	clock  shiftedClock
+}
+
+// shiftedClock is the clock of this machine, ahead by some time.
+type shiftedClock struct{ ahead atomic.Int64 }
+
+var testStart = time.Now()
+
+func (c *shiftedClock) Now() (time.Time, time.Duration) {
+	return time.Now().Add(time.Duration(c.ahead.Load())), time.Since(testStart)
 }
 
 var (
@@ -35,7 +46,9 @@ var (
 func newTestHost(t *testing.T, e spec.Registration) *testHost {
 	h := &testHost{t: t, key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), peers: []Peer{{Key: reader, Name: "reader"}}}
 	self, log := record.KeyOf(h.key), slog.New(slog.DiscardHandler)
-	store, err := crdtstore.Open(crdtstore.Options{Dir: t.TempDir(), Network: testNetwork, Key: h.key, Admins: []record.PublicKey{self}, Log: log})
+	store, err := crdtstore.Open(crdtstore.Options{
+		Dir: t.TempDir(), Network: testNetwork, Key: h.key, Admins: []record.PublicKey{self}, Log: log, Clock: &h.clock,
+	})
 	h.must(err)
 	ended := make(chan error, 1)
 	go func() { ended <- store.Run(t.Context()) }()
@@ -180,4 +193,30 @@ func TestClockIsJudgedBeforeARenewalThatNoPeerAgreesWith(t *testing.T) {
 	if !h.judged {
 		t.Error("the clock was not judged")
 	}
+}
+
+func TestHeartbeatAfterACorrectionOfAYearExpiresOnTime(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	h.clock.ahead.Store(int64(365 * 24 * time.Hour))
+	h.probed("")
+	h.clock.ahead.Store(0)
+	h.probed("")
+	item, _, err := h.stored("/web/a")
+	if err != nil || item == nil || time.Until(item.Expires) > 2*time.Minute || len(h.alarms) > 0 {
+		t.Errorf("got %+v, %v, and the alarms %v", item, err, h.alarms)
+	}
+}
+
+func TestFactThatWasPausedWithAWrongClockStaysAway(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	h.Configure([]spec.Registration{{Name: "db", Path: "/db/{self}", Text: "client"}})
+	h.look()
+	h.clock.ahead.Store(int64(time.Hour))
+	h.must(h.Pause(t.Context(), nil))
+	h.clock.ahead.Store(0)
+	_, err := h.o.Store.Write(t.Context(), []crdtstore.Op{{Path: "/turn"}}) // the store follows the clock first
+	h.must(err)
+	h.MendClock(t.Context())
+	h.look()
+	h.want("/db/a", "")
 }

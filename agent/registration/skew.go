@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"syncagent/agent/alarm"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )
@@ -20,17 +21,50 @@ type Peer struct {
 // firstPeerWait is how long after the start a heartbeat waits for a peer that confirms the clock.
 const firstPeerWait = 3 * time.Second
 
-// checkClock lets the peers judge the clock before a renewal. A single write with a clock that is far ahead would keep the agent from
-// following the corrected clock, until an operator resets it.
+// checkClock lets the peers judge the clock before a renewal. If they are enough to show that it is wrong, MendClock has nothing to take back.
 func (r *Registry) checkClock(ctx context.Context) {
-	agrees := func(p Peer) bool { return p.Skew.Abs() <= time.Minute }
-	for !slices.ContainsFunc(r.o.Peers(), agrees) {
-		alone := r.o.Store.Policy().MemberCount() <= 1
-		if alone || time.Since(r.started) > firstPeerWait || !pause.For(ctx, 50*time.Millisecond) {
-			r.o.JudgeClock(time.Now())
+	for time.Since(r.started) <= firstPeerWait && !r.confirms(0) {
+		if !pause.For(ctx, 50*time.Millisecond) {
 			return
 		}
 	}
+	r.o.JudgeClock(time.Now())
+}
+
+// confirms reports whether a peer is behind agent time by about so much, or there is no other member to ask.
+func (r *Registry) confirms(behind time.Duration) bool {
+	agrees := func(p Peer) bool { return (p.Skew + behind).Abs() <= alarm.ClockLimit }
+	return r.o.Store.Policy().MemberCount() <= 1 || slices.ContainsFunc(r.o.Peers(), agrees)
+}
+
+// mendAgain is the pause after a failure of MendClock, which may have read the whole store.
+const mendAgain = time.Minute
+
+// MendClock takes back the registrations that were written with a clock that was far ahead, once a peer confirms the corrected one. Other
+// hosts do not show them yet. But when their time came, they would list a host that has failed since. Call it every few seconds.
+func (r *Registry) MendClock(ctx context.Context) {
+	var err error
+	ahead, _ := r.o.Store.ClockAhead()
+	switch {
+	case !r.confirms(ahead):
+	case ahead > alarm.ClockLimit:
+		err = r.o.Store.ConfirmClock(ctx)
+	default:
+		err = r.o.Store.RecantRegistrations(ctx, r.reclaim)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.o.Log.Warn("cannot take back what was registered while the clock was ahead", "error", err, "retry_in", mendAgain)
+		pause.For(ctx, mendAgain)
+	}
+}
+
+// reclaim has the next look see to paths whose last writes are taken back. One may have been the delete of a fact.
+func (r *Registry) reclaim(paths []string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.state.reclaim(paths)
+	r.changed.Notify()
+	return r.state.save()
 }
 
 // leastSkew is more than a busy host gets wrong when it compares clocks.

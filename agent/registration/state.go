@@ -1,6 +1,7 @@
 package registration
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -144,4 +145,16 @@ func (s *state) note(path, name string) error {
 		delete(s.Written, path) // so the next write tries again
 	}
 	return err
+}
+
+// reclaim records that some paths may have a value again, and forgets their deletes.
+func (s *state) reclaim(paths []string) {
+	for _, path := range paths {
+		name := path
+		if i := slices.IndexFunc(s.Deletes, func(d deletion) bool { return d.Path == path }); i >= 0 {
+			name = s.Deletes[i].Name
+		}
+		s.Written[path] = cmp.Or(s.Written[path], name)
+	}
+	s.Deletes = slices.DeleteFunc(s.Deletes, func(d deletion) bool { return slices.Contains(paths, d.Path) })
 }

@@ -293,6 +293,12 @@ func (n snapshot) Revoked(path string, v record.Version) (bool, error) {
 	return n.Snapshot.Revoked(path, stored)
 }
 
+// AuthorRemoved is that of the store.
+func (n snapshot) AuthorRemoved(path string, v record.Version) (bool, error) {
+	stored, _ := n.stored(path, v)
+	return n.Snapshot.AuthorRemoved(path, stored)
+}
+
 // Lifetime returns when a version expires with all its renewals, and when the last of them was written. Zero is never, or not known. As is
 // another version that the path shows and that renews this one; zero: none.
 func (n snapshot) Lifetime(path string, v record.Version) (expires, renewed time.Time, as record.Version) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"syncagent/crdtstore/internal/contents"
 	"syncagent/crdtstore/internal/schema"
 	"syncagent/crdtstore/internal/view"
 )
@@ -17,6 +18,9 @@ import (
 //
 // The stored writes decide which it is. If writes of others are dated later than the clock, the clock is behind. If
 // only this host's are, the clock ran ahead. If there are none, agent time can be set back.
+//
+// Registrations are the exception. An agent writes them as soon as it starts, often before the network has set the time, and it writes them
+// again without an operator. So its own do not hold agent time up, and those of others only until a peer confirms the clock.
 
 // lookAheadAgain is after how long a clock that was found ahead is judged again: what was written with it may be due.
 const lookAheadAgain = time.Hour
@@ -25,6 +29,7 @@ const lookAheadAgain = time.Hour
 type clockAhead struct {
 	judged  time.Duration // when, by the monotonic clock; 0: agent time is not ahead
 	refusal string        // why writes are refused; empty: the clock is behind, agent time is right
+	awaits  bool          // agent time is set back as soon as a peer confirms the clock
 }
 
 // ClockAhead returns by how much agent time is ahead of this host's clock, and, if writes are refused because of that,
@@ -61,7 +66,7 @@ func (l *Loop) followClock() {
 	l.Log.Info("the clock of this host was set back, and agent time follows it", "by", by)
 }
 
-// clockUnjudged reports whether judgeClock has something to do.
+// clockUnjudged reports whether JudgeClock has something to do.
 func (l *Loop) clockUnjudged() bool {
 	judged := l.ahead.Load().judged
 	if l.clockSkew() <= view.DueAhead {
@@ -71,29 +76,32 @@ func (l *Loop) clockUnjudged() bool {
 	return judged == 0 || mono-judged > lookAheadAgain
 }
 
-// judgeClock decides what to do about agent time that is too far ahead. If nothing was written with it, it is set back:
-// then no version goes back. This comes before any write is judged.
-func (t *Turn) judgeClock() error {
+// AwaitsConfirmation reports whether JudgeClock would set agent time back for a confirmed clock.
+func (l *Loop) AwaitsConfirmation() bool { return l.ahead.Load().awaits }
+
+// JudgeClock decides what to do about agent time that is too far ahead. It is set back if no value but a registration goes back by that.
+// Confirmed says that a peer has the time of this host's clock. This comes before any write is judged.
+func (t *Turn) JudgeClock(confirmed bool) error {
 	l := t.loop
 	skew := l.clockSkew()
 	if skew <= view.DueAhead {
 		l.ahead.Store(&clockAhead{})
 		return nil
 	}
-	own, others := false, false
-	err := l.eachAhead(skew, func(sl *view.Slot) (bool, error) {
-		own, others = own || sl.Own, others || !sl.Own
-		return !others, nil
+	ordinary, others := false, false
+	err := l.eachAhead(skew, func(sl *view.Slot, read view.Reader) (bool, error) {
+		ordinary, others = ordinary || sl.IsOrdinary(read), others || !sl.Own
+		return !ordinary || !others, nil
 	})
 	if err != nil {
 		return err
 	}
-	if !own && !others {
+	if !ordinary && (!others || confirmed) {
 		_, err := t.ResetClock()
 		return err
 	}
 	_, mono := l.Clock.Now()
-	verdict := &clockAhead{judged: max(mono, 1)}
+	verdict := &clockAhead{judged: max(mono, 1), awaits: !ordinary}
 	if !others {
 		verdict.refusal = fmt.Sprintf("the agent's clock is %s ahead of this host's clock, and something was written with it: "+
 			"other hosts would show a new write only after that time", skew.Round(time.Second))
@@ -103,18 +111,18 @@ func (t *Turn) judgeClock() error {
 }
 
 // eachAhead calls fn for the slots that are due by agent time but not by the clock.
-func (l *Loop) eachAhead(skew time.Duration, fn func(*view.Slot) (more bool, err error)) error {
+func (l *Loop) eachAhead(skew time.Duration, fn func(*view.Slot, view.Reader) (more bool, err error)) error {
 	v := l.DB.View()
 	defer v.Close()
 	now, peak := l.Clock.Read()
 	r := view.Rules{Now: peak}
 	due := view.Rules{Now: now - skew.Milliseconds()}
-	policy := l.Policy()
+	policy, read := l.Policy(), contents.Reader(l.Chunks, v)
 	return schema.ScanSlots(v, nil, nil, false, func(_ []byte, sl *view.Slot) (bool, error) {
 		if due.Due(sl.Version) || !r.Due(sl.Version) || !policy.Allowed(sl.Author, sl.Tags, sl.Version) {
 			return true, nil
 		}
-		return fn(sl)
+		return fn(sl, read)
 	})
 }
 

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"time"
@@ -60,6 +61,9 @@ const (
 type Ahead struct {
 	Paths  []string      // some of their paths
 	Sample []record.Want // some of their versions; empty: there are none
+	// Registered has all paths with a registration among them, and Ordinary is set if there are other writes.
+	Registered map[string]bool
+	Ordinary   bool
 	// They become due between these times.
 	From, Until time.Time
 	// Behind is set if the store suggests that the clock is behind: other hosts have written later, or the store was made later.
@@ -70,18 +74,18 @@ type Ahead struct {
 func (l *Loop) FindAhead() (Ahead, error) {
 	v := l.DB.View()
 	defer v.Close()
-	now, policy := l.Clock.Peak(), l.Policy()
-	found := Ahead{Behind: isAfter(record.HLCFromMilli(l.born), now)}
+	now, policy, read := l.Clock.Peak(), l.Policy(), contents.Reader(l.Chunks, v)
+	found := Ahead{Behind: isAfter(record.HLCFromMilli(l.born), now), Registered: map[string]bool{}}
 	err := schema.ScanSlots(v, nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
 		switch {
 		case !isAfter(s.Version.HLC, now):
 		case !s.Own:
 			found.Behind = found.Behind || policy.Allowed(s.Author, s.Tags, s.Version)
 		case Recants(s.Version.HLC, s.Tags, now):
-			if err := s.Load(contents.Reader(l.Chunks, v)); err != nil && !errors.Is(err, disk.ErrCorrupt) {
+			if err := s.Load(read); err != nil && !errors.Is(err, disk.ErrCorrupt) {
 				return false, err
 			}
-			found.add(s)
+			found.add(s, read)
 		}
 		return true, nil
 	})
@@ -89,7 +93,36 @@ func (l *Loop) FindAhead() (Ahead, error) {
 	return found, err
 }
 
-func (a *Ahead) add(s *view.Slot) {
+// EndsAhead reports whether a chain of this agent ends with a write from the future. A reset of the clock ends the chain, so this finds
+// what FindAhead would, and reads one block for each run of the agent.
+func (l *Loop) EndsAhead() (bool, error) {
+	v := l.DB.View()
+	defer v.Close()
+	chains, now := l.Chains.Load(), l.Clock.Peak()
+	for id, end := range chains.Ends {
+		if id.Origin != l.Self || chains.Marks[id].Covers(end.Seq) {
+			continue
+		}
+		raw, there, err := v.Get(schema.BlockKey(end.Digest))
+		if err != nil || !there { // FindAhead has to tell
+			return true, err
+		}
+		b, err := record.ParseBlock(bytes.Clone(raw))
+		if err != nil {
+			return false, err
+		}
+		if b.Bundle != nil && slices.ContainsFunc(b.Writes, func(w *record.Write) bool { return isAfter(w.HLC, now) }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (a *Ahead) add(s *view.Slot, read view.Reader) {
+	if s.IsRegistration(read) {
+		a.Registered[s.Path] = true
+	}
+	a.Ordinary = a.Ordinary || s.IsOrdinary(read)
 	due := s.Version.HLC.Time().Add(-view.DueAhead)
 	if a.From.IsZero() || due.Before(a.From) {
 		a.From = due

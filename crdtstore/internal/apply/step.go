@@ -51,7 +51,7 @@ type ended struct {
 // too large to share the last turn has this one to itself.
 func (t *Turn) collect(full fullness) (done ended, err error) {
 	if t.loop.clockUnjudged() { // before any write is judged
-		return done, t.judgeClock()
+		return done, t.JudgeClock(false)
 	}
 	if t.invitedDue() {
 		return done, t.judgeInvited()

@@ -234,6 +234,18 @@ func (s *Slot) Read(read Reader) (c Content, err error) {
 	return c, nil
 }
 
+// IsRegistration reports whether the slot is known to be the value or the delete of a registration.
+func (s *Slot) IsRegistration(read Reader) bool {
+	if !s.Has() {
+		return false
+	}
+	c, err := s.Read(read)
+	return err == nil && c.IsRegistration()
+}
+
+// IsOrdinary reports whether the entry is here, and is not known to be that of a registration.
+func (s *Slot) IsOrdinary(read Reader) bool { return s.Has() && !s.IsRegistration(read) }
+
 // Load notes what the entry says. An entry in the row is not hashed for that: badger has checked the row.
 func (s *Slot) Load(read Reader) (err error) {
 	var c Content
