@@ -6,6 +6,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
+	"syncagent/sync/template"
 )
 
 // This file asks the agent what has become of the versions that a mirror or template has in its files. A value that is missing from a
@@ -107,12 +108,17 @@ func (s Source) Lifetimes(ctx context.Context, versions map[string]record.Versio
 }
 
 // Barred implements template.Censor. Unlike Absences, it also finds these causes for a version that has expired.
-func (s Source) Barred(ctx context.Context, versions map[string]record.Version) (map[string]bool, error) {
+func (s Source) Barred(ctx context.Context, versions map[string]record.Version) (map[string]template.Bar, error) {
 	asked := knownRequest(versions)
 	answers, err := s.agent().Known(ctx, asked)
-	barred := make(map[string]bool, len(answers))
+	barred := map[string]template.Bar{}
 	for i, a := range answers {
-		barred[asked[i].GetPath()] = a.GetErased() || a.GetRevoked() || a.GetTakenBack() || a.GetWithdrawn()
+		switch path := asked[i].GetPath(); {
+		case a.GetErased(), a.GetAuthorRemoved():
+			barred[path] = template.Expelled
+		case a.GetRevoked(), a.GetTakenBack(), a.GetWithdrawn():
+			barred[path] = template.NotKept
+		}
 	}
 	return barred, err
 }

@@ -104,6 +104,46 @@ func TestSelfInAKeyIsTheNameOfTheHost(t *testing.T) {
 	}
 }
 
+func TestOtherPlaceholderInAKeyIsAnError(t *testing.T) {
+	for _, c := range []Template{
+		{Text: `{{ keyOrDefault "h/{hostname}/n" "4" }}`},
+		{Text: `{{ keyExists "h/${self}/n" }}`},
+		{Text: `{{ ls "h/{{self}}" }}`},
+		{Text: `{{ tree "h/{{ .Name }}" }}`},
+		{Text: `{{ keyOrDefault "n" "4" }}`, Prefix: "/h/{hostname}"},
+		{Text: `{{ getv "/h/{hostname}/n" "4" }}`, Functions: Confd},
+		{Text: `{{ getvs "/h/*/{name}" }}`, Functions: Confd},
+		{Text: `{{ ls "/h/${self}" }}`, Functions: Confd},
+		{Text: `{{ getvs "/h/*/n" }}`, Functions: Confd, Keys: []string{"/h/{hostname}"}},
+	} {
+		if got, err := renderWith(t, c, "/h/web1/n", "16"); err == nil || !strings.Contains(err.Error(), "unknown placeholder") {
+			t.Errorf("%s gives %q, %v", c.Text, got, err)
+		}
+	}
+}
+
+func TestWordInBracesCanBeMeantLiterally(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{ key "routes/{id}" }}`:                                                            "users",
+		`{{ keyOrDefault "routes/{id}/limit" "4" }}`:                                         "4",
+		"{{ keyOrDefault `limits/\\{id}` `4` }} {{ key `routes/\\{id}` }}":                   "4 users",
+		`{id} {{ range ls "routes" }}{{ keyOrDefault (print "limits/" .Key) "4" }}{{ end }}`: "{id} 4",
+	} {
+		if got, err := renderWith(t, Template{Text: text}, "/routes/{id}", "users"); got != want || err != nil {
+			t.Errorf("%s gives %q, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestTemplateInForceKeepsItsDefaultForAWordInBraces(t *testing.T) {
+	r := newRestarted(t, false)
+	r.edit(`{{ keyOrDefault "a/{hostname}" "4" }}`)
+	if err := remember(r.o.Memory, map[string]record.Version{"/a/{hostname}": {}}); err != nil {
+		t.Fatal(err)
+	}
+	r.want("4", "")
+}
+
 func TestSelfInAKeyFailsWithoutAName(t *testing.T) {
 	for functions, text := range map[Functions]string{Consul: `{{ keyOrDefault "{self}" "4" }}`, Confd: `{{ getv "/{self}" "4" }}`} {
 		if r, err := Render(t.Context(), Template{Text: text, Functions: functions}, noValues{}); err == nil {

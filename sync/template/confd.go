@@ -88,7 +88,7 @@ func (r *run) getv(key string, fallback ...string) (string, error) {
 // lookUp reads a value that may be missing. As in confd, there is none if the key is empty or no valid path: a part of it may come
 // from a variable that is not set.
 func (r *run) lookUp(key string) (Value, bool, error) {
-	key, err := r.withSelf(key)
+	key, err := r.filledKey(key)
 	if err != nil {
 		return Value{}, false, err
 	}
@@ -112,7 +112,7 @@ func (r *run) gets(pattern string) ([]KV, error) {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return nil, errors.New("the pattern is not valid")
 	}
-	pattern, err := r.withSelf(absolute(pattern))
+	pattern, err := r.filledKey(absolute(pattern))
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (r *run) getvs(pattern string) ([]string, error) {
 // last slash is not listed itself, and the top has only what has nothing below.
 func (r *run) names(key string, dirs bool) ([]string, error) {
 	names := []string{}
-	key, err := r.withSelf(absolute(key))
+	key, err := r.filledKey(absolute(key))
 	if err != nil {
 		return nil, err
 	}

@@ -68,7 +68,9 @@ func (s *Source) Copies(texts []mirror.GoodText, wanted func(path string) bool) 
 	}
 	saved := slices.Concat(readListed(s.superseded.file), readListed(s.expiring.file), readListed(s.emptied.file), readInputValues(s.placed.file))
 	for _, v := range slices.Concat(s.superseded.all(), saved) {
-		add(v.Path, v.Version)
+		if !v.expelled {
+			add(v.Path, v.Version)
+		}
 	}
 	for _, file := range s.copyFiles() {
 		if _, err := os.Lstat(file + unfinished); err == nil {

@@ -15,7 +15,7 @@ import (
 
 // A safe list would rather be out of date than empty: its backends may still work while their renewals fail. So a list of safeLs or
 // safeTree that has no value keeps its last items, and the rest of the text follows the store. If all safe lists are empty, the
-// rendering fails instead.
+// rendering fails instead, and the file stays as it is. But it must not stay with an item that is Expelled: then the text is made of the others.
 //
 // The last items are those of the last good text, so a backend that a check has refused is never among them. They keep their versions,
 // and mirrors and waves see no change before they go. While they are kept they are saved, since the store drops expired values.
@@ -25,8 +25,25 @@ const listsSuffix = "-lists"
 
 // Censor is a Store that knows which versions must not stay in a file.
 type Censor interface {
-	// Barred returns the paths of the versions that are erased, void or taken back, or that this host may no longer read.
-	Barred(ctx context.Context, versions map[string]record.Version) (map[string]bool, error)
+	// Barred returns those of some versions, by path.
+	Barred(ctx context.Context, versions map[string]record.Version) (map[string]Bar, error)
+}
+
+// Bar says how strictly a version is kept out of an empty list. Zero means that it may stay.
+type Bar uint8
+
+// The bars.
+const (
+	// NotKept is for a version that is void or taken back, or that this host may no longer read. No new text has it.
+	NotKept Bar = iota + 1
+	// Expelled is for a version that is erased, or whose author was removed. It leaves the file even if that has no item left.
+	Expelled
+)
+
+// lastList is what has become of the last items of a list.
+type lastList struct {
+	kept     []Value // by path
+	expelled []Value // only their paths and versions
 }
 
 // EmptyList is a safe list for which the store has no value.
@@ -52,13 +69,18 @@ func (s *Source) KeepsInEmptyList(path string) bool {
 
 // keepLast returns the items of a safe list that has no value, and records them as read.
 func (r *run) keepLast(prefix string, isItem func(Value) bool) (items []Value, err error) {
+	var last lastList
 	if lists, ok := r.from.(keeper); ok {
-		items, err = lists.lastItems(r.ctx, prefix)
+		last, err = lists.lastItems(r.ctx, prefix)
 	}
 	if err != nil {
 		return nil, r.readFailure(prefix, err)
 	}
-	items = slices.DeleteFunc(items, func(v Value) bool { return !isItem(v) || !r.sees(v.Path) })
+	notInList := func(v Value) bool { return !isItem(v) || !r.sees(v.Path) }
+	items = slices.DeleteFunc(last.kept, notInList)
+	for _, v := range slices.DeleteFunc(last.expelled, notInList) {
+		r.used.expelled[v.Path] = v.Version
+	}
 	list := EmptyList{Prefix: record.Join(prefix, "")}
 	for i, v := range items {
 		list.Kept = append(list.Kept, v.Path)
@@ -76,8 +98,12 @@ func (r *run) keepLast(prefix string, isItem func(Value) bool) (items []Value, e
 }
 
 // requireSafeItems ends a run. If no safe list had a value, all of them are missing, and the run has used none of their last items.
+// That does not hold while one of those is expelled.
 func (r *run) requireSafeItems() {
 	if r.hasSafeItems {
+		clear(r.used.expelled)
+	}
+	if r.hasSafeItems || len(r.used.expelled) > 0 {
 		return
 	}
 	for _, list := range r.used.emptyLists {
@@ -94,18 +120,24 @@ func (s *Source) mayKeep(v Value) bool {
 	return !v.Expires || (mayStay(v) && !s.o.Strict)
 }
 
-// lastItems returns the last values at and below a prefix that may stay, by path.
-func (s *Source) lastItems(ctx context.Context, prefix string) ([]Value, error) {
+// lastItems returns the last values at and below a prefix.
+func (s *Source) lastItems(ctx context.Context, prefix string) (last lastList, err error) {
 	versions := s.lastVersions(prefix)
 	if censor, ok := s.store.(Censor); ok && len(versions) > 0 {
 		barred, err := censor.Barred(ctx, versions)
 		if err != nil {
-			return nil, err
+			return last, err
 		}
-		maps.DeleteFunc(versions, func(path string, _ record.Version) bool { return barred[path] })
+		for path, v := range versions {
+			if barred[path] == Expelled {
+				last.expelled = append(last.expelled, Value{Path: path, Version: v})
+			}
+		}
+		maps.DeleteFunc(versions, func(path string, _ record.Version) bool { return barred[path] != 0 })
 	}
 	values, err := s.contentsOf(ctx, versions)
-	return s.keepable(values), err
+	last.kept = s.keepable(values)
+	return last, err
 }
 
 // keepable returns the values that may stay, by path.
@@ -173,9 +205,10 @@ func (s *Source) contentsOf(ctx context.Context, versions map[string]record.Vers
 	return values, err
 }
 
-// rememberItems saves what the empty lists of a text keep.
-func (s *Source) rememberItems(items []Value) {
-	if err := s.emptied.commit(s.keepable(items)); err != nil {
+// rememberItems saves what the empty lists of a text keep. It also saves the versions that were expelled: the text may not be in the file
+// yet, so the next rendering has to make it again.
+func (s *Source) rememberItems(items []Value, expelled map[string]record.Version) {
+	if err := s.emptied.commit(s.keepable(items), expelled); err != nil {
 		s.o.Log.Warn("cannot record the last items of the template's lists: an empty list may lose them at the next start",
 			"template", s.o.From, "error", err)
 	}
@@ -192,7 +225,7 @@ func (u *Used) safeItems() []Value {
 	return slices.Collect(maps.Values(items))
 }
 
-// keptItems has the items that empty lists keep. Of a secret it has only the version. It is safe for concurrent use.
+// keptItems has the items that empty lists keep. Of a secret or an expelled one it has only the version. It is safe for concurrent use.
 type keptItems struct {
 	file string // empty: they are forgotten with the Source
 
@@ -219,8 +252,8 @@ func (e *keptItems) all() []listedValue {
 	return e.values
 }
 
-// commit replaces the items, which are sorted by path, and saves them.
-func (e *keptItems) commit(items []Value) (err error) {
+// commit replaces the items, and saves them.
+func (e *keptItems) commit(items []Value, expelled map[string]record.Version) (err error) {
 	before := e.all()
 	values := make([]listedValue, len(items))
 	for i, v := range items {
@@ -229,6 +262,10 @@ func (e *keptItems) commit(items []Value) (err error) {
 			values[i].Text, values[i].hasText = "", false
 		}
 	}
+	for path, v := range expelled {
+		values = append(values, listedValue{Path: path, Version: v, expelled: true})
+	}
+	sortListed(values)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.file != "" && (e.unsaved || !slices.Equal(values, before)) {

@@ -19,10 +19,10 @@ const twoServices = `web:{{ range safeLs "web" }} {{ .Value }}{{ end }} api:{{ r
 // censorStore bars the paths that the test names.
 type censorStore struct {
 	historyStore
-	barred map[string]bool
+	barred map[string]Bar
 }
 
-func (s censorStore) Barred(context.Context, map[string]record.Version) (map[string]bool, error) {
+func (s censorStore) Barred(context.Context, map[string]record.Version) (map[string]Bar, error) {
 	return s.barred, nil
 }
 
@@ -37,7 +37,7 @@ type balancer struct {
 func newBalancer(t *testing.T) *balancer {
 	memory := filepath.Join(t.TempDir(), "used")
 	o := Options{From: source(t, twoServices), Path: memory + ".cfg", Memory: memory, Lists: memory, Keep: &deafAgent{}}
-	b := &balancer{t: t, censorStore: censorStore{historyStore{newFakeStore()}, map[string]bool{}}, o: o}
+	b := &balancer{t: t, censorStore: censorStore{historyStore{newFakeStore()}, map[string]Bar{}}, o: o}
 	b.lease("/web/1", "w1", 0)
 	return b
 }
@@ -114,11 +114,33 @@ func TestTemplateFailsIfAllSafeListsAreEmpty(t *testing.T) {
 	b.want("web: w1 api: a2")
 }
 
+func TestG16_ExpelledItemGoesAlthoughAllSafeListsAreEmpty(t *testing.T) {
+	b := newBalancer(t)
+	b.lease("/api/1", "a1", 0)
+	b.want("web: w1 api: a1")
+	b.expire("/api/1")
+	b.expire("/web/1")
+	b.barred["/api/1"] = NotKept
+	b.want("no value at /web/, /api/")
+	b.barred["/api/1"] = Expelled
+	b.want("web: w1 api:")
+	b.want("web: w1 api:") // the first text may not have reached the file
+	b.barred["/web/1"] = Expelled
+	copies := b.want("web: api:").Copies(nil, func(string) bool { return true })
+	if len(copies.Uses) > 0 || strings.Contains(b.saved(), `"text"`) {
+		t.Errorf("an erasure would wait for %v, and saved is %s", copies.Uses, b.saved())
+	}
+	b.lease("/web/2", "w2", 0)
+	b.want("web: w2 api:")
+	b.expire("/web/2")
+	b.want("no value at /web/, /api/")
+}
+
 func TestEmptySafeListDropsWhatMustGo(t *testing.T) {
 	for name, c := range map[string]struct {
 		mode           uint16
 		strict, barred bool
-	}{"a secret": {mode: 0o600}, "strict expiry": {strict: true}, "erased or void": {barred: true}} {
+	}{"a secret": {mode: 0o600}, "strict expiry": {strict: true}, "void": {barred: true}} {
 		t.Run(name, func(t *testing.T) {
 			b := newBalancer(t)
 			b.o.Strict = c.strict
@@ -127,7 +149,7 @@ func TestEmptySafeListDropsWhatMustGo(t *testing.T) {
 			b.expire("/api/1")
 			if c.barred {
 				b.want("web: w1 api: a1")
-				b.barred["/api/1"] = true
+				b.barred["/api/1"] = NotKept
 			}
 			b.want("web: w1 api:")
 			if b.saved() != "" {
@@ -177,8 +199,12 @@ type barringStore struct {
 	from time.Time
 }
 
-func (s barringStore) Barred(context.Context, map[string]record.Version) (map[string]bool, error) {
-	return map[string]bool{"/api/1": time.Now().After(s.from)}, nil
+func (s barringStore) Barred(context.Context, map[string]record.Version) (map[string]Bar, error) {
+	barred := map[string]Bar{}
+	if time.Now().After(s.from) {
+		barred["/api/1"] = Expelled
+	}
+	return barred, nil
 }
 
 // No change of the store follows an erasure.

@@ -65,6 +65,8 @@ type listedValue struct {
 	// resumed says that it renews the version that was listed before it. The agent starts anew with a renewal that arrives after the expiry.
 	resumed bool
 	until   time.Time // when a value of superseded expires; zero: never, or not known
+	// expelled says that keptItems has the version only to keep it out of the text.
+	expelled bool
 }
 
 // expiring has the values with a TTL in the safe lists of the last text. It is safe for concurrent use.
@@ -295,12 +297,14 @@ type savedValue struct {
 
 	Lasts bool      `json:"lasts,omitempty"` // it has no TTL
 	Until time.Time `json:"until,omitzero"`
+
+	Expelled bool `json:"expelled,omitempty"`
 }
 
 func savedValueOf(v listedValue) savedValue {
 	return savedValue{
 		Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text),
-		HasText: v.hasText, Safe: v.safe, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until,
+		HasText: v.hasText, Safe: v.safe, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until, Expelled: v.expelled,
 	}
 }
 
@@ -337,7 +341,9 @@ func listedValuesOf(saved []savedValue) (values []listedValue) {
 		version, _, err := record.ParseVersion(s.Version)
 		if err == nil && record.CheckPath(s.Path) == nil {
 			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: !s.Lasts}
-			values = append(values, listedValue{Value: v, hasText: s.HasText, safe: s.Safe, resumed: s.Resumed, until: s.Until})
+			values = append(values, listedValue{
+				Value: v, hasText: s.HasText, safe: s.Safe, resumed: s.Resumed, until: s.Until, expelled: s.Expelled,
+			})
 		}
 	}
 	return sortListed(values)

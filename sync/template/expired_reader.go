@@ -20,7 +20,7 @@ type keepingReader struct {
 	allSafe    bool          // Options.KeepsAll
 
 	emptied  []listedValue // what the empty lists of the last rendering keep, by path
-	findLast func(ctx context.Context, prefix string) ([]Value, error)
+	findLast func(ctx context.Context, prefix string) (lastList, error)
 
 	listed map[string]listedValue
 	added  map[string]listedValue // of the candidates
@@ -125,12 +125,12 @@ type keeper interface {
 	// list is Reader.List. Safe says that the template has asked for the list with safeLs or safeTree.
 	list(prefix string, texts, safe bool, fn func(Value) error) error
 	keptInList(path string) (Value, bool)
-	// lastItems returns the values that a safe list keeps if it is empty, by path.
-	lastItems(ctx context.Context, prefix string) ([]Value, error)
+	// lastItems returns what a safe list keeps if it is empty.
+	lastItems(ctx context.Context, prefix string) (lastList, error)
 }
 
 // lastItems implements keeper.
-func (r *keepingReader) lastItems(ctx context.Context, prefix string) ([]Value, error) {
+func (r *keepingReader) lastItems(ctx context.Context, prefix string) (lastList, error) {
 	return r.findLast(ctx, prefix)
 }
 

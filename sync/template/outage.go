@@ -186,7 +186,7 @@ func (s *Source) Placed(text record.Version) {
 		r = last
 	}
 	if s.o.Once && r != nil && r.err == nil {
-		s.rememberItems(r.Used.safeItems())
+		s.rememberItems(r.Used.safeItems(), r.Used.expelled)
 	}
 	if s.o.Once || s.inPlace().text == text {
 		return
@@ -276,11 +276,11 @@ func (s *Source) WithoutExpired(ctx context.Context, expired map[string]time.Tim
 		}
 	}
 	lists := s.keeping(inputReader{in, expired}, sortListed(kept))
-	lists.findLast = func(_ context.Context, prefix string) ([]Value, error) {
+	lists.findLast = func(_ context.Context, prefix string) (lastList, error) {
 		if s.HasWithdrawn() { // the host has lost a right, and these may be its values
-			return nil, nil
+			return lastList{}, nil
 		}
-		return s.keepable(in.below(prefix)), nil
+		return lastList{kept: s.keepable(in.below(prefix))}, nil
 	}
 	next := &rendering{edition: in.edition}
 	next.Result, next.err = s.from(ctx, earlierReader{keepingReader: lists, templates: templates})

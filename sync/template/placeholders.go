@@ -11,7 +11,7 @@ import (
 // also make such texts on purpose, to test a field: eq (print .field) "<nil>". So a rendering remembers those that functions have made. It
 // fails when it prints one, or when a function makes another text of one, in which the placeholder could no longer be recognised.
 
-const placeholder = "<nil>"
+const nullText = "<nil>"
 
 var (
 	errNull     = fmt.Errorf("it would print something that is %w: %s", errAbsent, testFirst)
@@ -56,7 +56,7 @@ func (p placeholders) note(f *function, given *size, had carried, result any) er
 	}
 	recognised := false
 	s := size{left: 2 * maxRead, visit: func(text string) {
-		if strings.Contains(text, placeholder) {
+		if strings.Contains(text, nullText) {
 			p[text], recognised = errNull, true
 		}
 	}}

@@ -11,7 +11,6 @@ import (
 
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
-	"syncagent/internal/selfpath"
 	"syncagent/sync/mirror"
 )
 
@@ -25,31 +24,11 @@ type Pair struct {
 
 // pathOf returns the path of the store for a key of the template, which may begin with a slash or not.
 func (r *run) pathOf(key string) (string, error) {
-	key, err := r.withSelf(key)
+	key, err := r.filledKey(key)
 	if err != nil {
 		return "", err
 	}
 	return pathBelow(r.root, key)
-}
-
-// withSelf puts the name of this host in place of {self} in a key. A key that a list has returned is data, and stays as it is.
-func (r *run) withSelf(key string) (string, error) {
-	if !selfpath.In(key) {
-		return key, nil
-	}
-	literal, invalid := pathBelow(r.root, key)
-	inForce := invalid == nil && r.t.literalSelf != nil && r.t.literalSelf(literal)
-	if inForce || !r.used.versions[literal].IsZero() {
-		return key, nil
-	}
-	name, err := r.self()
-	if err == nil && !selfpath.IsName(name) {
-		err = errors.New("the policy has no name for this host")
-	}
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", selfpath.Word, err)
-	}
-	return selfpath.Expand(key, name), nil
 }
 
 func pathBelow(root, key string) (string, error) {
@@ -232,7 +211,8 @@ type Used struct {
 	timely    map[string]struct{} // the paths with a TTL that were read in any other way
 
 	emptyLists []EmptyList
-	kept       map[string]Value // their items, by path
+	kept       map[string]Value          // their items, by path
+	expelled   map[string]record.Version // their last items that must go although all safe lists are empty
 
 	named mirror.Values // the paths and lists that the template names, reached or not, without versions; see named.go
 
@@ -256,7 +236,7 @@ func newUsed() Used {
 	return Used{
 		versions: map[string]record.Version{}, prefixes: map[string]struct{}{}, files: map[string]stamp{}, sources: map[string]templateFile{},
 		unread: map[string]struct{}{}, named: mirror.Values{}, variables: map[string]struct{}{},
-		safeLists: map[string]struct{}{}, timely: map[string]struct{}{}, kept: map[string]Value{},
+		safeLists: map[string]struct{}{}, timely: map[string]struct{}{}, kept: map[string]Value{}, expelled: map[string]record.Version{},
 	}
 }
 

@@ -248,7 +248,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		next.err = s.explainWithdrawn(ctx, next)
 	}
 	if next.err == nil && !s.o.Once {
-		s.rememberItems(slices.Collect(maps.Values(next.Used.kept))) // first: the other records lose them
+		s.rememberItems(slices.Collect(maps.Values(next.Used.kept)), next.Used.expelled) // first: the other records lose them
 	}
 	if next.err == nil {
 		if err := s.rememberListed(ctx, next.listed); err != nil {
@@ -276,7 +276,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 func (s *Source) from(ctx context.Context, r Reader) (result Result, err error) {
 	t := s.o.Template
 	t.Name, t.Foreign = s.o.From, s.o.Stored
-	t.Self, t.literalSelf = s.hostName, s.takesSelfLiterally()
+	t.Self, t.literalSelf, t.inForce = s.hostName, s.takesSelfLiterally(), s.hasUsed
 	var v Value
 	var file stamp
 	var source hostFile

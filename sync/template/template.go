@@ -56,6 +56,7 @@ type Template struct {
 	Self func(context.Context) (string, error)
 
 	literalSelf func(path string) bool // see Source.takesSelfLiterally; may be nil
+	inForce     func(part string) bool // see Source.hasUsed; may be nil
 }
 
 // Value is what a path of the store shows.
@@ -164,6 +165,8 @@ type run struct {
 
 	hasSafeItems bool // the store has a value for one of the safe lists
 
+	literalWords map[string]bool // see checkWords
+
 	placeholders placeholders
 	twins        template.FuncMap // of the parsers, see optionalPrefix
 	bounds
@@ -183,7 +186,7 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	r := &run{
 		ctx: ctx, t: t, root: root, from: from, now: now, mode: record.MaxMode, tested: record.MaxMode,
 		used: newUsed(), scratch: scratch{}, counted: map[*parse.Tree]bool{}, placeholders: placeholders{},
-		twins: template.FuncMap{},
+		twins: template.FuncMap{}, literalWords: map[string]bool{},
 	}
 	r.visible, err = r.visibleParts()
 	return r, err

@@ -13,19 +13,38 @@ import (
 // word matches a name in braces, also as shells and templates write it: ${HOST}, {{ .Address }}. JSON has quotes there, and never matches.
 var word = lazyregexp.New(`\\?\{ *\.?[A-Za-z_][\w.-]* *\}`)
 
-// Check returns an error for the first placeholder in a text that is neither known nor written as a literal.
-func Check(text string, known ...string) error {
-	for _, found := range word().FindAllString(text, -1) {
-		if strings.HasPrefix(found, `\`) || slices.Contains(known, found) {
-			continue
+// Unknown returns the first placeholder in a text that is neither known nor written as a literal, or an empty string. A known one counts
+// if it is written as in a shell or a template, since ${self} and {{self}} would keep the $ and the outer braces.
+func Unknown(text string, known ...string) string {
+	for _, at := range word().FindAllStringIndex(text, -1) {
+		before, found, after := text[:at[0]], text[at[0]:at[1]], text[at[1]:]
+		switch {
+		case strings.HasPrefix(found, `\`):
+		case !slices.Contains(known, found):
+			return found
+		case strings.HasSuffix(before, "$"):
+			return "$" + found
+		case strings.HasSuffix(before, "{") && strings.HasPrefix(after, "}"):
+			return "{" + found + "}"
 		}
-		filled := "nothing is filled in here"
-		if len(known) > 0 {
-			filled = "only " + strings.Join(known, " and ") + " are filled in here"
-		}
-		return fmt.Errorf(`unknown placeholder %s: %s; for this very text, write \%[1]s, in single quotes or none`, found, filled)
 	}
-	return nil
+	return ""
+}
+
+// Check returns an error for what Unknown finds.
+func Check(text string, known ...string) error {
+	found := Unknown(text, known...)
+	if found == "" {
+		return nil
+	}
+	if meant := word().FindString(found); meant != found {
+		return fmt.Errorf("unknown placeholder %s: write %s", found, meant)
+	}
+	filled := "nothing is filled in here"
+	if len(known) > 0 {
+		filled = "only " + strings.Join(known, " and ") + " are filled in here"
+	}
+	return fmt.Errorf(`unknown placeholder %s: %s; for this very text, write \%[1]s, in single quotes or none`, found, filled)
 }
 
 // Unescape removes the backslash from each literal. One before a known placeholder is text, as in DOMAIN\{self}.

@@ -29,3 +29,14 @@ func TestOtherBracesAreText(t *testing.T) {
 		}
 	}
 }
+
+func TestKnownPlaceholderInAnotherNotationIsRefused(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"${self}:80": true, "{{self}}": true, `{"a": "{{self}}"}`: true, `{"a":{self}}`: false, "{{self}: 1}": false, "{self}$": false,
+	} {
+		err := Check(text, "{self}")
+		if (err != nil) != refused || (refused && !strings.HasSuffix(err.Error(), ": write {self}")) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
