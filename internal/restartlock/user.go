@@ -21,6 +21,8 @@ type Use struct {
 	Works  bool // files change, or a command runs or has yet to run for the first time
 	Fails  bool // the last run of a command has failed, or the probe fails after the time to come up
 	Probes bool // the probe has not passed since the last command
+	// Overtaken, with Probes, says that a later change has ended the trial before its verdict. That change takes its place under the lock.
+	Overtaken bool
 }
 
 // IsBusy reports whether more than the probe is left to do.

@@ -254,6 +254,7 @@ func (a *applier) goLive(ctx context.Context, p plan.Plan, files []staged) error
 			a.placer.makeNewer(f)
 		}
 	}
+	a.lookout.endPostponement()
 	if a.stepper.Forced() {
 		a.lookout.forced(visiblePaths(p, files))
 	}

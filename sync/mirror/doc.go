@@ -125,6 +125,7 @@
 //	generations  swaps directories                                       swap*.go
 //	prober       runs the probe                                          probe.go
 //	lookout      probes after forced steps; it outlasts the session      probe_forced.go, probe_retry.go
+//	postponement holds the commands after a probe was overtaken          postponed.go
 //	restorer     saves the files before a trial, and puts them back      restore.go
 //	rollback     decides whether a change on trial stays                 rollback.go
 //	applier      carries out the plan of a step                          apply.go

@@ -198,6 +198,7 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		case <-expired:
 		case <-keptExpired:
 		case <-s.lastFiles.timeIsUp():
+		case <-s.postponed.timeIsUp():
 		case <-look:
 			if s.delayer.isUnchanged(ctx) {
 				look = s.delayer.nextLook()

@@ -133,6 +133,10 @@ func (m *Mirror) LockUse() (use restartlock.Use) {
 		return restartlock.Use{Works: true}
 	}
 	passes := !m.lock.rests.Load() // first: a pass that has ended has left the rest of its work to commandUse
+	if m.postponed.isOn() {        // the next change may have to go to another host first, which needs the lock
+		probes := m.lock.lookout.Load().IsDue()
+		return restartlock.Use{Works: passes, Probes: probes, Overtaken: probes}
+	}
 	if m.lock.check.pauses() {
 		return restartlock.Use{Works: passes}
 	}

@@ -61,17 +61,18 @@ type Mirror struct {
 	runState
 
 	// Callers and Run hand each other the rest.
-	board    *board
-	gate     *step.Gate
-	lock     *locker // nil: commands wait for no restart lock
-	releases releases
-	staging  staging
-	wake     chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
-	work     stall.Timer                  // runs while Run does, except while it waits for something to do
-	madeOf   atomic.Pointer[parsedValues] // see valuesIn
-	ids      atomic.Pointer[ids]          // the numbers that owner and group had at the last successful look-up
-	unmarked atomic.Uint64                // inode of a directory that the last session left because only the marker was gone
-	reset    atomic.Bool                  // somebody wants it to start anew
+	board     *board
+	gate      *step.Gate
+	lock      *locker // nil: commands wait for no restart lock
+	releases  releases
+	staging   staging
+	postponed postponement
+	wake      chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
+	work      stall.Timer                  // runs while Run does, except while it waits for something to do
+	madeOf    atomic.Pointer[parsedValues] // see valuesIn
+	ids       atomic.Pointer[ids]          // the numbers that owner and group had at the last successful look-up
+	unmarked  atomic.Uint64                // inode of a directory that the last session left because only the marker was gone
+	reset     atomic.Bool                  // somebody wants it to start anew
 
 	mu       sync.Mutex
 	journal  *journal.Journal // nil until it is open

@@ -43,6 +43,8 @@ type site struct {
 	work    *stall.Timer
 	outage  *outage // nil in a preview
 	lock    *locker // nil without Options.MayRun, and unless the session is for Run
+
+	postponed *postponement
 }
 
 // waves reports whether changes wait for their turn.
@@ -53,7 +55,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	o := &m.o
 	at := site{
 		o: o, filter: m.filter, once: use != forRun, src: m.src, kind: m.kind, denial: &denial{}, desired: desired.New(o.Prefix, m.filter),
-		disk: m.disk, dir: &workdir{}, state: m.state(), j: j, todo: newWorklist(o.Prefix), work: &m.work,
+		disk: m.disk, dir: &workdir{}, state: m.state(), j: j, todo: newWorklist(o.Prefix), work: &m.work, postponed: &m.postponed,
 	}
 	if use != forPreview {
 		at.outage = m.outage

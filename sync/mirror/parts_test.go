@@ -43,7 +43,7 @@ func newPartBench(t *testing.T, o Options) *partBench {
 	o.Prefix, o.Dir = "/p", b.dir
 	b.at = site{
 		o: new(withDefaults(o)), src: b.src, denial: &denial{}, desired: nothingDesired(t), dir: &workdir{}, j: journal.Empty(), todo: newWorklist("/p"),
-		state: statedir.Of(fsys.OS{}, statedir.JournalPath(b.state, b.dir)), work: new(stall.Timer),
+		state: statedir.Of(fsys.OS{}, statedir.JournalPath(b.state, b.dir)), work: new(stall.Timer), postponed: &postponement{},
 	}
 	must(t, errors.Join(os.Mkdir(b.dir, 0o700), os.Mkdir(b.state, 0o700)))
 	root, err := fsys.OS{}.OpenDir(b.dir)

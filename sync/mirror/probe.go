@@ -10,7 +10,8 @@ import (
 )
 
 // Options.Probe is the last part of a trial. The pass waits for it, so a state that the probe has not passed is never the last good
-// one. If a later change cannot wait, the change on trial goes back without a verdict, and the next pass tries both together.
+// one. If a later change cannot wait, the change on trial goes back without a verdict, and the next pass tries both together. See
+// postponed.go for the commands in between.
 
 // DefaultHold is Options.Hold of a mirror that sets none.
 const DefaultHold = check.DefaultHold

@@ -33,6 +33,8 @@ type lookout struct {
 	wake  chan struct{} // receives when it may run again
 	retry func()        // has the mirror make a pass
 
+	postponed *postponement // see postponed.go
+
 	mu     sync.Mutex
 	job    check.Job
 	due    bool               // the probe has not passed since the last forced step
@@ -41,6 +43,7 @@ type lookout struct {
 
 	down    bool // with due: the files of a rollback have failed the probe, so it has to succeed for all of the hold
 	revived bool // it has done that since the last call of takeRevival
+	wasDue  bool // before the postponement
 
 	oldFiles map[string]step.OldFiles // as in oldFilesFile
 
@@ -56,7 +59,7 @@ func (m *Mirror) newLookout() *lookout {
 	_, err := m.state().ReadFile(unprobedFile)
 	l := &lookout{
 		o: &m.o, state: m.state(), board: m.board, wake: make(chan struct{}, 1), due: err == nil, paused: true, cancel: func() {},
-		retry: m.RetryNow, oldFiles: recall[step.OldFiles](m.state(), oldFilesFile),
+		retry: m.RetryNow, postponed: &m.postponed, oldFiles: recall[step.OldFiles](m.state(), oldFilesFile),
 		job: check.Job{Command: trigger.Command{Args: m.o.Probe, Timeout: m.o.Timeout}, Prefix: m.o.Prefix, Dir: m.o.Dir, Runner: m.run},
 	}
 	if l.hasOldFiles(step.OldFilesUnknown) {
@@ -177,6 +180,12 @@ func (l *lookout) report(failure error) {
 	} else if l.failsSince.IsZero() {
 		l.failsSince = l.failedLast
 	}
+	if failure != nil && l.postponed.isOn() { // the application has until the timeout, and then gets the old files
+		if l.isPastTimeout() {
+			l.retry()
+		}
+		return
+	}
 	l.board.set(func(s *Status) {
 		switch {
 		case failure != nil && s.ProbeFails == "" && l.down:
@@ -226,12 +235,13 @@ func (l *lookout) probe(ctx context.Context) {
 	hold := min(l.o.Hold, DefaultHold) // a longer one is meant for waves
 	between := min(hold/4, time.Second)
 	loads := func(t trigger.Status) bool { return t.Pending && (t.LastError == "" || l.o.MayRun != nil) }
-	for ctx.Err() == nil && (l.o.Triggers.MayRecover() || slices.ContainsFunc(l.o.Triggers.Status(), loads)) {
+	postponed := l.postponed.isOn() // then it continues the probe of a trial, and waits for no trigger
+	for ctx.Err() == nil && !postponed && (l.o.Triggers.MayRecover() || slices.ContainsFunc(l.o.Triggers.Status(), loads)) {
 		pause.For(ctx, between)
 	}
 	first, failed := between, false
 	for began := time.Now(); ctx.Err() == nil; pause.For(ctx, between) {
-		if down && failed { // one success would not do: an application that fails now and then would have the change blamed
+		if (down || postponed) && failed { // one success would not do: an application that fails now and then would have the change blamed
 			began = time.Now()
 		}
 		held := time.Since(began) >= hold
@@ -242,7 +252,7 @@ func (l *lookout) probe(ctx context.Context) {
 				return
 			}
 			l.report(r.Err)
-			if l.isPastTimeout() {
+			if l.isPastTimeout() && !postponed {
 				l.judgeOldFiles(step.OldFilesFailed)
 			}
 			if held && r.Err == nil {
@@ -251,7 +261,7 @@ func (l *lookout) probe(ctx context.Context) {
 			}
 		})
 		switch {
-		case down && !failed:
+		case postponed, down && !failed:
 			between = first
 		case down, held:
 			between = min(2*between, maxProbePause)

@@ -69,10 +69,10 @@ func (at *site) staysHeld() bool {
 	return at.o.Triggers.IsHeld()
 }
 
-// holdCommands keeps the commands from starting if a refused file is live, and otherwise lets them start. A file that somebody has edited
-// since is no longer the refused one. It reads the whole journal.
+// holdCommands keeps the commands from starting if a refused file is live or they are postponed, and otherwise lets them start. A file
+// that somebody has edited since is no longer the refused one. It reads the whole journal.
 func (at *site) holdCommands() {
-	holds := awaitsTakeBack(at.j)
+	holds := awaitsTakeBack(at.j) || at.postponed.isOn()
 	for _, i := range leftFiles(at.j) {
 		unknown := at.dir.observe(&i) != nil
 		stillRemoved := i.Base.Left.IsZero() && i.OnDisk.Kind == plan.Absent

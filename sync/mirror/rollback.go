@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"syncagent/internal/progress"
 	"syncagent/internal/test/fault"
@@ -113,7 +114,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 	}
 	paths := undoPaths(trial)
 	if len(rb.o.Trial) > 0 { // else the configuration changed in between: what is there stays
-		r := rb.loader.try(ctx, paths)
+		r := rb.loader.try(ctx, slices.Concat(paths, rb.loader.owed())) // a pass stands in for the run that is owed
 		if ctx.Err() != nil {
 			return ctx.Err() // the command was interrupted: the next start runs it again
 		}
@@ -130,6 +131,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 			judge = (*check.Probe).HoldsBriefly
 		}
 		defer rb.commands.board.beginProbe()() // with the rollback, which ends in another probe
+		began := time.Now()
 		r := rb.prober.probe(ctx, paths, judge)
 		rb.commands.settings.noteProbe(r.Err)
 		switch {
@@ -140,7 +142,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		case rb.arrivals.noneFor(paths) && rb.stepper.ForceIfAccepted(ctx): // the service must not load the old files in between
 			rb.lookout.forced(paths)
 		case errors.Is(r.Err, check.ErrOvertaken):
-			return rb.yield(trial)
+			return rb.yield(trial, began)
 		default:
 			r.Err = fmt.Errorf("the probe failed: %w", r.Err)
 			return rb.reject(ctx, trial, r, true)
@@ -233,15 +235,4 @@ func (rb *rollback) probes(trial []journal.Undo) bool {
 	replaces := slices.ContainsFunc(trial, func(t journal.Undo) bool { return t.Saved })
 	fillsEmpty := (rb.stepper.Fills() || rb.stepper.ResumesFill()) && !rb.once && !replaces
 	return len(rb.o.Probe) > 0 && !fillsEmpty && !rb.stepper.DropsWhileDown()
-}
-
-// yield takes a change back whose probe was overtaken. Nothing is refused.
-func (rb *rollback) yield(trial []journal.Undo) error {
-	rb.loader.filesChanged()
-	rb.todo.outdate(1)
-	rb.prober.gaveWay()
-	if err := rb.j.Append(rb.goesBack(trial)); err != nil {
-		return err
-	}
-	return rb.restorer.takeBack(trial)
 }

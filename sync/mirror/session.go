@@ -184,6 +184,10 @@ func (m *Mirror) close(s *session) error {
 	if s.rootless {
 		return nil
 	}
+	if s.lookout != nil && s.postponed.isOn() { // the next session may be far off, and the triggers must not wait for it
+		s.lookout.endPostponement()
+		s.holdCommands()
+	}
 	s.placer.staging.clear()
 	s.dir.closeDirs()
 	s.dir.closeLive()
@@ -335,6 +339,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 	s.widerFiles.endPass()
 	s.shelters.endPass()
 	s.loops.endPass()
+	s.reviewPostponement()
 	if err := s.loader.afterPass(ctx, s.stepper.Retries() || s.ledger.hasChanges()); err != nil {
 		return err
 	}

@@ -450,3 +450,31 @@ func TestG17_RolloutThatRepairsAPartOfAWriteWaitsForTheLock(t *testing.T) {
 		h.rollOut("certs/cert", certsPrefix, "all")
 	})
 }
+
+// The second write comes while the application of the canary is coming up, or that of a later host. There it has to wait for its turn.
+func TestWriteDuringAStartRestartsNoApplicationWithOldFiles(t *testing.T) {
+	for _, c := range []struct {
+		name, layout, waves, features string
+		earlier                       int // hosts that have passed the first write
+	}{
+		{"canary", "mirror of the role's files", "1,all", "probe rollback", 0},
+		{"later host", "mirror of the role's files", "1,all", "probe", 1},
+		{"holder of a lock", "template", "", "probe rollback lock check", 0},
+		{"later holder of a lock", "template", "1,all", "probe lock", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := programOf(c.layout, c.waves, c.features)
+			p.startsIn = 3 * time.Second
+			withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
+				h.write("web/conf", 0)
+				restarts := func() []appRun {
+					return those(h.book.since(h.opened), func(r appRun) bool { return r.command == restartCommand })
+				}
+				h.awaitRun(func(appRun) bool { return len(restarts()) > c.earlier })
+				h.write("web/conf", 0)
+				h.requireProgress()
+				h.requireFewRestarts()
+			})
+		})
+	}
+}

@@ -15,9 +15,15 @@ func (s *Stepper) noteValues(p plan.Plan) {
 		return
 	}
 	var values []Planned
-	switch {
-	case s.fills: // first files wait for no lock
-	case s.o.Composer != nil:
+	if !s.fills { // first files wait for no lock
+		values = s.changedValues(p.Changes())
+	}
+	s.o.Gate.changing.Store(&values)
+}
+
+// changedValues returns the values that some items of the plan change. For a composed file, these are the values in its text.
+func (s *Stepper) changedValues(items []plan.Item) (values []Planned) {
+	if s.o.Composer != nil {
 		b, _ := s.o.Journal.Base(s.o.File)
 		had, next := ParseValues(b.MadeOf), ParseValues(s.desired(s.o.File).MadeOf)
 		paths := had.Shown()
@@ -27,13 +33,12 @@ func (s *Stepper) noteValues(p plan.Plan) {
 				values = append(values, Planned{Path: path, Version: next[path], Had: had[path]})
 			}
 		}
-	default:
-		for _, i := range p.Changes() {
+	} else {
+		for _, i := range items {
 			values = append(values, s.planned(i))
 		}
 	}
-	values = slices.DeleteFunc(values, func(v Planned) bool { return v.Version == v.Had })
-	s.o.Gate.changing.Store(&values)
+	return slices.DeleteFunc(values, func(v Planned) bool { return v.Version == v.Had })
 }
 
 // IsUrgent reports whether the files of the step under way change without waiting for the lock. That holds for a forced step, for a first
