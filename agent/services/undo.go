@@ -44,6 +44,11 @@ func (h *host) undo(ctx context.Context, t *trial) error {
 		if err := h.keepEdits(keeperOf(t.Old, destination), keeperOf(t.New, destination)); err != nil {
 			return err
 		}
+		if keeperOf(t.Old, destination).sharesRefusalsWith(keeperOf(t.New, destination)) {
+			if err := state.KeepRefusals(); err != nil { // that must not keep the earlier service down
+				h.env.Log.Warn("a value that the trial has refused may be loaded once more in %s: %v", destination, err)
+			}
+		}
 		restored, failed := state.Restore()
 		if failed != nil {
 			return failed
@@ -107,6 +112,16 @@ func (h *host) keepEdits(old, refused *Definition) error {
 		h.env.Log.Warn("a file was edited during the trial; the version that is not in place now is at %s", name)
 	}
 	return err
+}
+
+// sharesRefusalsWith reports whether a value that has failed with another service would give the same file with this one. Another mode
+// or owner may be what has made it fail. Either may be nil.
+func (d *Definition) sharesRefusalsWith(tried *Definition) bool {
+	if d == nil || tried == nil || d.Heir([]Definition{*tried}) == nil || !d.testsValues() {
+		return false
+	}
+	a, b := d.AsMirror(), tried.AsMirror()
+	return a.FileMode == b.FileMode && a.Owner == b.Owner && a.Group == b.Group && a.Swap == b.Swap
 }
 
 // needsReload reports whether files have come back, or a command may have run during the trial.

@@ -72,7 +72,7 @@
 //	sandbox    shows a check the new files under their real names
 //	check      runs checks and probes, copies the files for $SYNCAGENT_STAGED, and says whether a check could see the change
 //
-// settings.go and savepoint.go try new settings and take them back. snapshot.go describes a mirror to its callers, waves.go takes
+// settings.go and savepoint*.go try new settings and take them back. snapshot.go describes a mirror to its callers, waves.go takes
 // their decisions, and holds.go their confirmations. ignore.go and twins.go find the paths that a mirror leaves alone. recover.go finishes what a crash
 // interrupted, and recover_adopt.go takes over a directory whose journal is lost, or that is new to ModeBoth. takeover.go decides
 // which owner and mode a file keeps, and unmanaged.go finds the files that no delete removes.

@@ -22,7 +22,7 @@ import (
 //  1. It stops the mirror, and calls Save.
 //  2. It starts a mirror with the new settings. That keeps each file before it first changes it, tests the settings on the files that it
 //     then has, and records a verdict; see settings.go.
-//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls KeepEdits, Restore and RemoveTrialDirs.
+//  3. It reads the verdict with Trial. After a refusal it stops that mirror, and calls KeepEdits, KeepRefusals, Restore and RemoveTrialDirs.
 //  4. It calls DropSavepoint.
 //
 // Only Trial, HasFilesOnTrial and DropSavepoint may be called while a mirror runs. After a crash, the manager continues with Restore or DropSavepoint.
@@ -46,7 +46,7 @@ func (d StateDir) Trial() (SettingsTrial, error) { return savepoint.ReadTrial(st
 // DropSavepoint ends the trial. It is no error if there is none.
 func (d StateDir) DropSavepoint() error { return savepoint.Remove(string(d)) }
 
-// Restore brings files and journals back to the savepoint. It does nothing if there is none.
+// Restore brings files and journals back to the savepoint, apart from what KeepEdits and KeepRefusals have kept. It does nothing if there is none.
 func (d StateDir) Restore() (r Restored, err error) {
 	if !savepoint.Exists(string(d)) {
 		return r, nil
@@ -55,7 +55,10 @@ func (d StateDir) Restore() (r Restored, err error) {
 		r, err = p.Restore()
 		return err
 	})
-	return r, err
+	if err != nil {
+		return r, err
+	}
+	return r, d.restoreRefusals()
 }
 
 // RemoveTrialDirs is called after Restore, with the state directories of all mirrors that were tried together. It removes the empty

@@ -23,6 +23,7 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/internal/sys/atomicfile"
 	"syncagent/sync/mirror/internal/fsys"
+	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -42,6 +43,16 @@ type Trial struct {
 	Detail  string           `json:"detail,omitempty"` // of a refusal; it may name paths and repeat output
 
 	EditsKept bool `json:"edits_kept,omitempty"` // see Point.KeepEdits
+
+	Refusals Refusals `json:"refusals,omitzero"`
+}
+
+// Refusals are those of values in the trial that outlast its undo. This package only stores them.
+type Refusals struct {
+	Read    bool            `json:"read,omitempty"`    // the journals of the trial were looked at
+	Journal string          `json:"journal,omitempty"` // the name of the one that has them; empty: there are none
+	Whole   journal.Refusal `json:"whole,omitzero"`
+	Part    journal.Refusal `json:"part,omitzero"`
 }
 
 // Point is an open savepoint.

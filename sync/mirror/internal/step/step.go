@@ -269,6 +269,9 @@ func (s *Stepper) Advance(ctx context.Context, p plan.Plan) (more bool, err erro
 	if !s.o.Guarded {
 		return s.advanceUnguarded(ctx, p)
 	}
+	if err := s.adoptRefusal(); err != nil {
+		return false, err
+	}
 	all, err := s.divideWithRollout(ctx, p.Changes())
 	if err != nil {
 		return false, err
