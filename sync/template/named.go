@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/scanner"
 	"text/template/parse"
+	"time"
 	"unicode"
 
 	"syncagent/internal/record"
@@ -122,6 +123,24 @@ func (s *Source) Variables(ctx context.Context) []string {
 		result, _ = s.from(ctx, noValues{})
 	}
 	return slices.Sorted(maps.Keys(result.Used.variables))
+}
+
+// CheckSyntax returns why a template in a file cannot be read or parsed. It needs no store, and so finds no fault in a stored one.
+func (s *Source) CheckSyntax(ctx context.Context) error {
+	if s.o.Stored {
+		return nil
+	}
+	source, err := readFile(s.o.From, MaxTemplate)
+	if err != nil {
+		return err
+	}
+	t := s.o.Template
+	t.Name, t.Text = s.o.From, source.text
+	r, err := newRun(ctx, t, noValues{}, time.Time{})
+	if err != nil {
+		return err
+	}
+	return r.parse()
 }
 
 // noValues stands in for a store that does not answer.

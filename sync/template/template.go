@@ -192,24 +192,32 @@ func newRun(ctx context.Context, t Template, from Reader, now time.Time) (*run, 
 	return r, err
 }
 
-func (r *run) execute() ([]byte, error) {
+// parse sets r.parsed.
+func (r *run) parse() error {
 	functions, missingKey := r.consul(), "missingkey=zero"
 	switch r.t.Functions {
 	case "", Consul:
 	case Confd:
 		functions, missingKey = r.confd(), "missingkey=default"
 	default:
-		return nil, fmt.Errorf("functions %q: want %s or %s", r.t.Functions, Consul, Confd)
+		return fmt.Errorf("functions %q: want %s or %s", r.t.Functions, Consul, Confd)
 	}
 	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(builtins).Parse(r.t.Text)
 	if err != nil {
 		r.addNamed(literalCallsIn(r.t))
-		return nil, r.parseError(err)
+		return r.parseError(err)
 	}
 	r.parsed = parsed
-	r.count(parsed)
+	return nil
+}
+
+func (r *run) execute() ([]byte, error) {
+	if err := r.parse(); err != nil {
+		return nil, err
+	}
+	r.count(r.parsed)
 	out := &output{run: r}
-	err = parsed.Execute(out, nil)
+	err := r.parsed.Execute(out, nil)
 	r.requireSafeItems()
 	switch {
 	case r.ctx.Err() != nil:

@@ -217,7 +217,8 @@ func startMirrorService(ctx context.Context, env *cli.Env, client *client.Client
 		f.settings.File = filepath.Join(to, path.Base(from))
 	}
 	grows := f.kind.Whole && single.Shares() && !single.HasDirectory()
-	return startService(env, f.fileFlags, &f.settings, name, from, to, claim{path: m.Status().Dir, directory: !f.kind.Shares(), grows: grows})
+	target := claim{path: m.Status().Dir, directory: !f.kind.Shares(), grows: grows, fault: func() error { return checkWritable(m) }}
+	return startService(env, f.fileFlags, &f.settings, name, from, to, target)
 }
 
 // openMirror makes the mirror of a prefix or a single value, in a place that is allowed. It sets f.kind. Faults name triggers that cannot

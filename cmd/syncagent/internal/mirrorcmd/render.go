@@ -243,6 +243,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 	}
 	if f.service != "" {
 		target := claim{path: m.Template().Path()}
+		target.fault = func() error { return cmp.Or(m.Template().CheckSyntax(ctx), checkWritable(m)) }
 		target.lacksValues, err = tryTemplate(ctx, env, t, store, target.path)
 		if err != nil {
 			return err

@@ -86,8 +86,11 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 		env.Warn("%s waits for the agent of this host: %s", s.Unit(), cli.Classify(cmd.Context(), away).Message)
 		restart = append(restart, "--no-block")
 	}
-	if _, err := systemd.Ctl(cmd.Context(), restart...); err != nil || away != nil {
+	if _, err := systemd.Ctl(cmd.Context(), restart...); err != nil {
 		return err
+	}
+	if away != nil {
+		return failsOnceSynced(&s, target)
 	}
 	s.From = host.expand(s.From)
 	s.To = host.expand(s.To)

@@ -25,6 +25,9 @@ type claim struct {
 	grows     bool // the service exists, and has had only one file there
 
 	lacksValues bool // the file is that of a template whose values this host does not have yet
+
+	// fault returns why the service cannot work, as far as that shows without the agent.
+	fault func() error
 }
 
 // check refuses a claim that would halt another mirror, now or at its next start. Known are the mirrors in the status of the agent, which

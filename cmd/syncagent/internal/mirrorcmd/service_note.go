@@ -10,11 +10,13 @@ import (
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/mirrors"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/firstsync"
 	"syncagent/internal/record"
+	"syncagent/internal/selfpath"
 	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
@@ -42,7 +44,7 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spe
 		}
 		if r.GetNotSynced() {
 			env.Warn("%s runs, but leaves %s as it is for now: %s", s.Unit(), s.To, firstsync.Cause)
-			return nil
+			return failsOnceSynced(s, target)
 		}
 		m, limit := runningAt(r, target.path), reportWait
 		if m != nil {
@@ -75,6 +77,22 @@ func noteService(cmd *cobra.Command, env *cli.Env, s *unit.Service, settings spe
 			return ctx.Err()
 		}
 	}
+}
+
+// failsOnceSynced returns the failure that awaits a service whose agent is down, or has not reached its network; nil if none is known.
+func failsOnceSynced(s *unit.Service, target claim) error {
+	if err := target.fault(); err != nil {
+		return serviceFails("%s cannot work: %v", s.Unit(), err)
+	}
+	return nil
+}
+
+// checkWritable returns why a mirror cannot write its files. Without the name of the host, it may not know where they go.
+func checkWritable(m *mirrors.Mirror) error {
+	if selfpath.In(m.Status().Dir) {
+		return nil
+	}
+	return m.CheckWritable()
 }
 
 // isExcused reports whether the files of a service differ from the store through no fault of the service: its template waits for values,

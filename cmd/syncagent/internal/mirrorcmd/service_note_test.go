@@ -2,6 +2,7 @@ package mirrorcmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -165,6 +166,35 @@ func TestServiceWaitsAsLongAsItsCommandsMayTake(t *testing.T) {
 			if got := timeOfCommands(entry); int(got.Hours()) != tc.hours {
 				t.Errorf("%s, %T: %s", name, entry, got)
 			}
+		}
+	}
+}
+
+func TestServiceWithoutItsAgentFailsForWhatIsKnown(t *testing.T) {
+	for args, want := range map[string]int{
+		"mirror /a DIR/new/below":                     0,
+		"mirror /a /proc/new":                         8,
+		"mirror /a /proc/{self}":                      0,
+		"mirror /a DIR/new --state-dir /proc/new":     8,
+		"render DIR/waits.tmpl DIR/app.conf":          0,
+		"render /stored DIR/app.conf --from-store":    0,
+		"render DIR/broken.tmpl DIR/app.conf":         8,
+		"render DIR/waits.tmpl /proc/app.conf":        8,
+		"render DIR/waits.tmpl DIR/waits.tmpl.d/conf": 0,
+	} {
+		fakeSystemd(t)
+		dir := t.TempDir()
+		err := errors.Join(os.WriteFile(dir+"/waits.tmpl", []byte(`{{ key "/later" }}`), 0o600), os.WriteFile(dir+"/broken.tmpl", []byte(`{{ if }}`), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var stderr strings.Builder
+		words := append(strings.Fields(strings.ReplaceAll(args, "DIR", dir)), "--service", "app", "--socket", dir+"/none")
+		if code := mirrorProgram.Run(t.Context(), words, strings.NewReader(""), io.Discard, &stderr); code != want {
+			t.Errorf("%s: exit code %d: %s", args, code, &stderr)
+		}
+		if left, _ := os.ReadDir(dir); len(left) != 2 {
+			t.Errorf("%s has left %v", args, left)
 		}
 	}
 }
