@@ -122,7 +122,7 @@ func runPut(ctx context.Context, env *cli.Env, args []string, o putOptions) erro
 		return err
 	}
 	if o.reload {
-		if err := w.CheckReloadV010(ctx); err != nil {
+		if err := w.CheckReload(ctx); err != nil {
 			return err
 		}
 	}

@@ -13,13 +13,9 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 )
 
-// CheckReloadV010 follows AwaitHosts for a write that forces a reload. It fails if the wait has counted on a mirror of 0.10.0, which
-// confirms the write without a command if its file stays the same.
-func (w *Writer) CheckReloadV010(ctx context.Context) error {
+// checkReloadV010 fails if the wait has counted on a mirror of 0.10.0, which confirms a forced reload without a command.
+func (w *Writer) checkReloadV010(ctx context.Context) error {
 	mirroring := w.result.mirroring
-	if w.wait.GetStage() != apiv1.Stage_STAGE_TRIGGERED || len(mirroring) == 0 {
-		return nil
-	}
 	old := slices.Sorted(maps.Values(w.hostsV010(ctx, mirroring)))
 	needed := int(w.wait.GetAgents())
 	enoughOthers := needed > 0 && len(mirroring)-len(old) >= needed

@@ -45,7 +45,7 @@ func TestMirrorOfV010ConfirmsNoForcedReload(t *testing.T) {
 		w := &Writer{env: env, agent: env.Agent(), wait: tc.wait}
 		hosts := []*apiv1.HostProgress{{Name: "web1", PeerId: "1"}, {Name: "web2", PeerId: "2", Unmirrored: tc.unmirrored}}
 		w.result.add(&apiv1.WaitResponse{Stored: []string{"web1", "web2"}, Hosts: hosts}, tc.wait.GetHosts(), true)
-		err := w.CheckReloadV010(t.Context())
+		err := w.CheckReload(t.Context())
 		blamesWeb2 := api.CodeOf(err) == api.CodeReplicas && strings.HasSuffix(api.ErrorOf(err).Message, ": web2")
 		if (tc.fails && !blamesWeb2) || (!tc.fails && err != nil) {
 			t.Errorf("%s: %v", name, err)
