@@ -83,6 +83,36 @@ func TestTrialWaitsForTheVerdictOnAValue(t *testing.T) {
 	}
 }
 
+// The services are stopped when the value is written, so the trial is the first to load it.
+func TestUndoLoadsNoValueThatTheTrialHasRefused(t *testing.T) {
+	testkit.Slow(t)
+	f := newFleet(t)
+	file := f.top + "/$HOST/srv/app/common"
+	settings := fmt.Sprintf("prefix: /p0, hold: 200ms, timeout: 3s, rollback: true, probe: '! grep -q bad %s'", file)
+	isBad := fmt.Sprintf("$(grep -c bad %s)", file)
+	f.do("services", "apply", f.withCommand("old"+isBad, settings), "--wait", "all")
+	for _, m := range f.hosts {
+		m.mu.Lock()
+		m.stop("syncagent-mirror@app", syscall.SIGTERM)
+		m.mu.Unlock()
+	}
+	f.do("put", "/p0/common", "bad", "--wait", "all", "--for", "stored")
+	if code, out := f.hosts[0].run("", "services", "apply", f.withCommand("new"+isBad, settings), "--wait", "all"); code != 7 {
+		t.Fatalf("exit code %d: %s", code, out)
+	}
+	f.eventually(func() string {
+		for _, m := range f.hosts {
+			if _, out := m.run("", "status"); strings.Contains(out, "srv/app: incomplete") {
+				return ""
+			}
+		}
+		return "no earlier service has refused the value"
+	})
+	if runs := f.runs(); !slices.Contains(runs, "new1") || slices.Contains(runs, "old1") {
+		t.Errorf("the commands have run for %v", runs)
+	}
+}
+
 // The refused command runs in a rollback only if it may have loaded files that are gone now.
 func TestRollbackRepeatsARefusedCommandOnlyForOtherFiles(t *testing.T) {
 	testkit.Slow(t)
