@@ -61,6 +61,11 @@ func (m *Mirror) Preview(ctx context.Context) (steps []Step, unmanaged []string,
 	return m.preview(ctx, j, false, how)
 }
 
+// Fails reports whether a step of Preview makes Once end with ErrIncomplete.
+func (m *Mirror) Fails(s Step) bool {
+	return s.Verb == Skip || (s.Verb == Keep && m.o.Drift == DriftReport)
+}
+
 // preview returns what a mirror with this journal would do; takeOver is as in rootdir.Options.
 func (m *Mirror) preview(ctx context.Context, j *journal.Journal, takeOver bool, next continuation) (steps []Step, unmanaged []string, err error) {
 	s := m.newSession(j, forPreview)

@@ -355,14 +355,11 @@ func previewMirror(ctx context.Context, env *cli.Env, m *mirrors.Mirror) error {
 	for _, file := range unmanaged {
 		env.Note("%q has no value, and stays unmanaged", file)
 	}
-	has := func(verb mirror.Verb) bool {
-		return slices.ContainsFunc(steps, func(s mirror.Step) bool { return s.Verb == verb })
-	}
-	switch {
-	case has(mirror.Hold):
+	if slices.ContainsFunc(steps, func(s mirror.Step) bool { return s.Verb == mirror.Hold }) {
 		return batch.WouldRefuse(api.Errorf("held", "it holds back the removals that are marked hold"))
-	case has(mirror.Skip):
-		return api.Errorf("partly", "the real run will leave out the paths that are marked skip")
+	}
+	if i := slices.IndexFunc(steps, m.Fails); i >= 0 {
+		return api.Errorf("partly", "the real run will not mirror all paths, first %s: %s", steps[i].Path, steps[i].Reason)
 	}
 	return nil
 }
