@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"syncagent/agent/alarm"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )
@@ -17,6 +16,9 @@ type Peer struct {
 	Name string
 	Skew time.Duration // its agent time minus ours
 }
+
+// sameClock is how far two clocks may be apart and still confirm each other. The alarm clock-off has the same limit.
+const sameClock = 5 * time.Minute
 
 // firstPeerWait is how long after the start a heartbeat waits for a peer that confirms the clock.
 const firstPeerWait = 3 * time.Second
@@ -33,7 +35,7 @@ func (r *Registry) checkClock(ctx context.Context) {
 
 // confirms reports whether a peer is behind agent time by about so much, or there is no other member to ask.
 func (r *Registry) confirms(behind time.Duration) bool {
-	agrees := func(p Peer) bool { return (p.Skew + behind).Abs() <= alarm.ClockLimit }
+	agrees := func(p Peer) bool { return (p.Skew + behind).Abs() <= sameClock }
 	return r.o.Store.Policy().MemberCount() <= 1 || slices.ContainsFunc(r.o.Peers(), agrees)
 }
 
@@ -47,7 +49,7 @@ func (r *Registry) MendClock(ctx context.Context) {
 	ahead, _ := r.o.Store.ClockAhead()
 	switch {
 	case !r.confirms(ahead):
-	case ahead > alarm.ClockLimit:
+	case ahead > sameClock:
 		err = r.o.Store.ConfirmClock(ctx)
 	default:
 		err = r.o.Store.RecantRegistrations(ctx, r.reclaim)
