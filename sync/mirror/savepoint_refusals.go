@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"encoding/json"
 	"errors"
 	"path/filepath"
 
@@ -18,14 +19,21 @@ import (
 //	their probe has not ended                         the earlier mirror finishes it, if it has the same commands
 //	they have failed too, or a check has refused      nothing is kept: the settings may be at fault
 
+// keptRefusals is SettingsTrial.Refusals.
+type keptRefusals struct {
+	Journal string          `json:"journal,omitempty"` // the name of the one that has them; empty: there are none
+	Whole   journal.Refusal `json:"whole,omitzero"`
+	Part    journal.Refusal `json:"part,omitzero"`
+}
+
 // KeepRefusals is called before Restore, if the earlier mirror would write the same files as the one that was tried. Only the first call
 // that succeeds does anything: after a part of Restore, the journals are the earlier ones.
 func (d StateDir) KeepRefusals() error {
 	trial, err := d.Trial()
-	if err != nil || trial.Refusals.Read {
+	if err != nil || trial.Refusals != "" {
 		return err
 	}
-	trial.Refusals.Read = true
+	var kept keptRefusals
 	err = d.eachJournal(func(path string, j *journal.Journal) error {
 		now, oldFiles := j.Summary(), recall[step.OldFiles](statedir.Of(fsys.OS{}, path), oldFilesFile)
 		whole, part := step.Handover(now.Refused, oldFiles), step.Handover(now.RefusedPart, oldFiles)
@@ -33,22 +41,28 @@ func (d StateDir) KeepRefusals() error {
 			whole = journal.Refusal{}
 		}
 		if whole.Why != "" || part.Why != "" {
-			trial.Refusals = savepoint.Refusals{Read: true, Journal: filepath.Base(path), Whole: whole, Part: part}
+			kept = keptRefusals{Journal: filepath.Base(path), Whole: whole, Part: part}
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	text, err := json.Marshal(kept)
+	if err != nil {
+		return err
+	}
+	trial.Refusals = string(text)
 	return d.with(func(p *savepoint.Point) error { return p.Record(trial) })
 }
 
 // restoreRefusals adds what KeepRefusals has found to the restored journal.
 func (d StateDir) restoreRefusals() error {
-	trial, unread := d.Trial() // a damaged record must not keep the earlier mirror down
-	kept := trial.Refusals
-	if unread != nil || kept.Journal == "" {
-		return nil //nolint:nilerr // see above
+	var kept keptRefusals
+	trial, _ := d.Trial()                             // a damaged record must not keep the earlier mirror down
+	_ = json.Unmarshal([]byte(trial.Refusals), &kept) // it is empty without KeepRefusals
+	if kept.Journal == "" {
+		return nil
 	}
 	return d.eachJournal(func(path string, j *journal.Journal) (err error) {
 		if filepath.Base(path) != kept.Journal {

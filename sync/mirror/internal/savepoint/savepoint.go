@@ -23,7 +23,6 @@ import (
 	"syncagent/internal/progress"
 	"syncagent/internal/sys/atomicfile"
 	"syncagent/sync/mirror/internal/fsys"
-	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/tree"
 )
 
@@ -44,15 +43,7 @@ type Trial struct {
 
 	EditsKept bool `json:"edits_kept,omitempty"` // see Point.KeepEdits
 
-	Refusals Refusals `json:"refusals,omitzero"`
-}
-
-// Refusals are those of values in the trial that outlast its undo. This package only stores them.
-type Refusals struct {
-	Read    bool            `json:"read,omitempty"`    // the journals of the trial were looked at
-	Journal string          `json:"journal,omitempty"` // the name of the one that has them; empty: there are none
-	Whole   journal.Refusal `json:"whole,omitzero"`
-	Part    journal.Refusal `json:"part,omitzero"`
+	Refusals string `json:"refusals,omitempty"` // of values, which outlast an undo; package mirror writes and reads the text
 }
 
 // Point is an open savepoint.
