@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,15 +60,24 @@ func (h Handover) same(o Handover) bool {
 
 // proven reports whether more than half of the keys that h replaces have signed it.
 func (h Handover) proven(network record.NetworkID) bool {
+	return h.goodSignatures(network) >= Majority(len(h.From))
+}
+
+// goodSignatures counts the keys that h replaces and that have signed it for this network.
+func (h Handover) goodSignatures(network record.NetworkID) (good int) {
 	hash := sha256.Sum256([]byte(h.statement()))
-	good := 0
 	for _, admin := range h.From {
 		i := slices.IndexFunc(h.Signatures, func(s Signature) bool { return s.Admin == admin })
 		if i >= 0 && admin.Verify(handoverContext, network, hash, h.Signatures[i].Sig) {
 			good++
 		}
 	}
-	return good >= Majority(len(h.From))
+	return good
+}
+
+// SignedBy reports whether h has a signature in the name of a key. It does not check that signature.
+func (h Handover) SignedBy(admin record.PublicKey) bool {
+	return slices.ContainsFunc(h.Signatures, func(s Signature) bool { return s.Admin == admin })
 }
 
 // PeerIDs returns keys as people read them.
@@ -169,6 +179,14 @@ func WithHandovers(text []byte, chain []Handover) []byte {
 	return append(out, lines...)
 }
 
+// Errors of HandOver and Cosign.
+var (
+	// ErrMinority means that too few admins have signed so far. The handover that comes with it has their signatures.
+	ErrMinority = errors.New("too few signatures")
+	// ErrStale means that the admin keys have changed since a handover was begun.
+	ErrStale = errors.New("the admin keys have changed since this handover was begun")
+)
+
 // HandOver returns the handover from the present keys to others. More than half of the present keys must be among the signers; other
 // signers are ignored.
 func (a Admins) HandOver(to []record.PublicKey, now time.Time, signers ...ed25519.PrivateKey) (Handover, error) {
@@ -179,14 +197,28 @@ func (a Admins) HandOver(to []record.PublicKey, now time.Time, signers ...ed2551
 	if !h.Time.After(a.since()) {
 		h.Time = a.since().Add(time.Millisecond)
 	}
+	return a.Cosign(h, signers...)
+}
+
+// Cosign is HandOver for a handover that other admins have begun. It must start from the present keys, and its signatures must be good
+// for this network.
+func (a Admins) Cosign(h Handover, signers ...ed25519.PrivateKey) (Handover, error) {
+	if !slices.Equal(h.From, a.keys) || !h.Time.After(a.since()) {
+		return Handover{}, ErrStale
+	}
+	if h.goodSignatures(a.network) < len(h.Signatures) {
+		return Handover{}, errors.New("a signature of the handover is wrong: it was changed, or made for another network")
+	}
 	hash := sha256.Sum256([]byte(h.statement()))
-	for _, admin := range h.From {
-		if i := slices.IndexFunc(signers, func(k ed25519.PrivateKey) bool { return record.KeyOf(k) == admin }); i >= 0 {
-			h.Signatures = append(h.Signatures, Signature{admin, record.Sign(signers[i], handoverContext, a.network, hash)})
+	h.Signatures = slices.Clone(h.Signatures)
+	for _, key := range signers {
+		if admin := record.KeyOf(key); a.Has(admin) && !h.SignedBy(admin) {
+			h.Signatures = append(h.Signatures, Signature{admin, record.Sign(key, handoverContext, a.network, hash)})
 		}
 	}
+	slices.SortFunc(h.Signatures, func(a, b Signature) int { return record.CompareKeys(a.Admin, b.Admin) })
 	if need := Majority(len(h.From)); len(h.Signatures) < need {
-		return Handover{}, fmt.Errorf("a handover needs %d of the %d present admin keys, and got %d", need, len(h.From), len(h.Signatures))
+		return h, fmt.Errorf("%w: a handover needs %d of the %d present admin keys, and got %d", ErrMinority, need, len(h.From), len(h.Signatures))
 	}
 	return h, nil
 }

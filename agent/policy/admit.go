@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"syncagent/acl"
+	"syncagent/internal/record"
 )
 
 // DefaultGroup is the group that the first policy of a network has, and that admit uses unless told otherwise.
@@ -16,11 +17,21 @@ const identitiesHint = "`syncagent acl show` lists the identities"
 type Admit struct {
 	Hosts      []acl.Identity
 	Groups     []string
-	GroupGiven bool            // else Groups has only the default
-	Replace    bool            // a host takes the place of the key that has its name
-	Drop       bool            // the admin accepts the losses
-	FromIDNew  map[string]bool // by peer ID: the key was made by `id new`, so it may be a job's
+	GroupGiven bool // else Groups has only the default
+	Replace    bool // a host takes the place of the key that has its name
+	Drop       bool // the admin accepts the losses
+	Origins    map[record.PublicKey]Origin
 }
+
+// Origin says how a key has reached the command.
+type Origin int
+
+// The origins. Only the first says that the key is a host's.
+const (
+	FromJoin  Origin = iota // a whole line of `join`, or the name of a host
+	FromIDNew               // a line of `id new`, which may be a job's
+	Split                   // a line that a shell has split into words; it drops the comment of `id new`, and all flags after that
+)
 
 func (a Admit) text(ctx context.Context, p *change) (text []byte, err error) {
 	if p.now == nil {
@@ -28,7 +39,7 @@ func (a Admit) text(ctx context.Context, p *change) (text []byte, err error) {
 	}
 	left := a.Hosts
 	if a.Replace && !a.GroupGiven {
-		left, err = p.guardUnreplaced(ctx, a.Hosts, a.FromIDNew)
+		left, err = p.guardUnreplaced(ctx, a.Hosts, a.Origins)
 	}
 	if err != nil || len(left) == 0 {
 		return nil, err
@@ -69,9 +80,16 @@ func (a Admit) guard(ctx context.Context, p *change) error {
 	return p.guardLoss(ctx, o)
 }
 
-// NoGroup returns the error for a key of `id new` that would get the default group. It may be a job's, and that group has the rights
-// of a host.
-func NoGroup(name string) error {
-	return usagef("the line of `id new` does not say whether %s is a job or a host", name).
-		WithHint("add --group '' for a job that has only the rules of its name, or --group %s for a host", DefaultGroup)
+// RefuseDefaultGroup returns an error unless a key with this name may join the default group, which has the rights of a host.
+func (o Origin) RefuseDefaultGroup(name string) error {
+	const hint = "add --group '' for a job that has only the rules of its name, or --group " + DefaultGroup + " for a host"
+	switch o {
+	case FromIDNew:
+		return usagef("the line of `id new` does not say whether %s is a job or a host", name).WithHint(hint)
+	case Split:
+		return usagef("a shell has split the line of %s into words, and may have dropped its end, so it needs --group", name).
+			WithHint(hint + "\nput the flags before the line, because a shell ignores all that follows a #; over ssh, quotes need a second pair")
+	default:
+		return nil
+	}
 }

@@ -65,7 +65,8 @@ func (p *change) admitGroups(hosts []acl.Identity, o Admit) (text []byte, groups
 		return text, []string{""}, nil
 	}
 	// A new host in a group without rules could not even replicate, so for it an unknown group stays an error.
-	if slices.ContainsFunc(hosts, func(id acl.Identity) bool { return !now.Member(id.Key) }) {
+	isNewHost := func(id acl.Identity) bool { return !now.Live(id.Key) && o.Origins[id.Key] != FromIDNew }
+	if slices.ContainsFunc(hosts, isNewHost) {
 		return text, groups, nil
 	}
 	for _, group := range groups {

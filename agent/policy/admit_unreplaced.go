@@ -7,11 +7,12 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/inforce"
+	"syncagent/internal/record"
 )
 
 // guardUnreplaced checks `admit --replace` without --group, and returns the hosts that are left to admit. A key that replaces none joins
 // the default group. Scripts rely on that for new hosts, but it must not make a host of a job.
-func (p *change) guardUnreplaced(ctx context.Context, hosts []acl.Identity, fromIDNew map[string]bool) ([]acl.Identity, error) {
+func (p *change) guardUnreplaced(ctx context.Context, hosts []acl.Identity, origins map[record.PublicKey]Origin) ([]acl.Identity, error) {
 	now := p.now
 	hosts = slices.DeleteFunc(slices.Clone(hosts), func(id acl.Identity) bool { return isAdmitted(now, id) })
 	log := sync.OnceValue(func() []LoggedText {
@@ -28,8 +29,8 @@ func (p *change) guardUnreplaced(ctx context.Context, hosts []acl.Identity, from
 		}
 		revoked, wasHost := lastHolder(now, log(), id.Alias)
 		switch {
-		case fromIDNew[id.Key.String()] && !revoked:
-			return nil, NoGroup(id.Alias)
+		case origins[id.Key] != FromJoin && !revoked:
+			return nil, origins[id.Key].RefuseDefaultGroup(id.Alias)
 		case !now.File.HasGroup(DefaultGroup):
 			p.warn(Hosts, "%s replaces no key, and joins no group", id.Alias)
 		case revoked && !wasHost:

@@ -36,6 +36,7 @@ type change struct {
 	cautions  []Finding // for the warnings of the question
 	risks     []Finding // for the risks of the question
 	rescued   []string  // what only --keep prevents, for a refusal that advises --drop
+	expelled  []string  // the names of the members that go with a revoked invitation
 	keepsPast bool      // the values of the keys that the text puts out are meant to stay
 }
 

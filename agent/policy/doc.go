@@ -23,6 +23,7 @@
 //	file.go, revert.go, admit.go, invite.go, retire.go, revoke.go, handover.go, rules.go  the edits
 //	loss.go, services.go, cuts.go, outdated.go  the guards
 //	compare.go, interim.go, saved.go  a file in a repository
+//	restriction.go  what the change in force has taken away
 //	settle.go, keep*.go, carry*.go, surplus*.go  the keep lines by which values outlast a change
 //	names.go, guests.go, stay.go, wayback.go  invited hosts and their invitations
 //

@@ -24,6 +24,7 @@ type lossOptions struct {
 	wiped      bool     // the hosts that lose rights do not run: readers that are away are no reason to wait
 	gone       []string // peer IDs of the hosts that go, and of which a note has said that they are not connected
 	revokes    string   // the key whose values are void; empty: none
+	decided    bool     // the revocation has a flag that says what becomes of the values
 	backdated  bool     // retire --at: later writes are meant to become void
 	byRules    bool     // rules keep the past, including the writes that this host has not seen
 	keepAll    bool     // the revocation voids no version that counts now
@@ -93,6 +94,9 @@ func (p *change) cautionIfBehind(ctx context.Context, gone []string) {
 
 // askOfChange sets the question about a text that revokes no key by command, if there is a reason for one.
 func (p *change) askOfChange(o lossOptions, e *effect, unknown error) {
+	if !o.keep && !o.drop {
+		p.risk(Hosts, p.expulsion(unknown)...)
+	}
 	q := &Question{Risks: p.risks, Action: putInForce}
 	q.Warnings = append(p.takeCautions(), warnings(Values, e.revivedLines()...)...)
 	if unknown != nil {
@@ -212,8 +216,8 @@ func unretired(now, next *acl.File) (names []string) {
 	return names
 }
 
-// askOfRevocation sets the question that names what a revocation does. It has no risks, so it stops no script: only a flag or an
-// invitation makes a revocation void values.
+// askOfRevocation sets the question that names what a revocation does. It stops a script only for an invitation whose hosts or values
+// would go: any other revocation voids values only by a flag.
 func (p *change) askOfRevocation(o lossOptions, e *effect, unknown error) {
 	var lost []string
 	if e.Values.Count > 0 {
@@ -246,6 +250,39 @@ func (p *change) askOfRevocation(o lossOptions, e *effect, unknown error) {
 	if !p.revokesMore() {
 		p.Question.Action, p.Question.Harmless = putInForce, len(all) == 0
 	}
+	if !p.Revoked.Invitation || o.decided || p.mode != toSign {
+		return
+	}
+	risks := p.expulsion(unknown)
+	if len(risks) == 0 && e.Values.Count+e.Undeleted.Count > 0 {
+		risks = []string{"revoking " + o.revokes + " would void what its hosts wrote"}
+	}
+	p.Question.Risks = warnings(Hosts, risks...)
+	p.Question.Accept = "--keep-all, which keeps what its hosts wrote, or --drop, which voids it"
+}
+
+// expulsion describes the members that go with the invitations that the text revokes. If its effect is unknown, these may be all
+// invited members of their groups.
+func (p *change) expulsion(unknown error) []string {
+	if p.now == nil {
+		return nil
+	}
+	names := slices.Clone(p.expelled)
+	for _, i := range p.now.File.Invitations() {
+		if unknown == nil || !Revokes(p.next, i.Key) || Revokes(p.now.All, i.Key) {
+			continue
+		}
+		for _, m := range p.now.Members() {
+			if !p.now.File.HasKey(m.Key) && inGroup(p.now.All, i.Group, m.Alias) {
+				names = append(names, m.Alias)
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return []string{"revoking the invitation would permanently remove " + printable.Some(slices.Compact(names))}
 }
 
 // returningKeys describes the keys that are out by the text in force, and not by the next one.

@@ -32,7 +32,7 @@ func TestEditsThatAreRefused(t *testing.T) {
 		{"a rule that breaks a test", tested, AddRules{"job /x read"}, api.CodeBadPolicy},
 		{"an invitation to no group", []string{twoHosts}, Invite{acl.Invitation{Group: "@none"}}, "usage"},
 		{"a revoked key", []string{revoked}, Admit{Hosts: []acl.Identity{job}}, "usage"},
-		{"a job as a host", []string{twoHosts}, Admit{Hosts: []acl.Identity{job}, Replace: true, FromIDNew: map[string]bool{job.Key.String(): true}}, "usage"},
+		{"a job as a host", []string{twoHosts}, Admit{Hosts: []acl.Identity{job}, Replace: true, Origins: map[record.PublicKey]Origin{job.Key: FromIDNew}}, "usage"},
 		{"the revocation of an admin", []string{twoHosts}, Revoke{Who: record.KeyOf(adminKey).String()}, "usage"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

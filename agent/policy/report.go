@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -20,6 +21,8 @@ type Report struct {
 	Leftovers Leftovers        // to delete once the text is in force
 	Unseen    bool             // a host that loses its place may have more registrations, which the agent or the caller may not read
 	Closed    []acl.Invitation // retired by the text, because a host that it puts out could return by them
+
+	StaysAdmin bool // the key that Revoke or Retire means is also an admin key, which no policy ends
 
 	// Each of these comes from one edit.
 	Invitation string // the name that Invite has chosen
@@ -67,6 +70,7 @@ type Question struct {
 	Warnings []Finding // a script continues despite them
 	Hint     string    // may be empty
 	Action   string    // what the admin confirms, such as "put this policy in force"
+	Accept   string    // the flags that accept the risks, for the refusal; empty: -y
 	Harmless bool      // the warnings are only to be shown, and need no answer
 }
 
@@ -76,7 +80,7 @@ func (q *Question) Unconfirmed() error {
 	for _, r := range q.Risks {
 		lines = append(lines, r.Text)
 	}
-	return refusal(ErrUnconfirmed, codeWouldLose, strings.Join(lines, "\n"), "nothing is changed; accept this with -y")
+	return refusal(ErrUnconfirmed, codeWouldLose, strings.Join(lines, "\n"), "nothing is changed; accept this with "+cmp.Or(q.Accept, "-y"))
 }
 
 // A guard refuses a text with an *api.Error that wraps one of these errors. If several apply, it is the first of this list.

@@ -11,7 +11,7 @@ import (
 )
 
 // Revoke is the edit that locks a key out permanently. At most one of KeepAll, Drop and Review may be set. With none of them, the values of
-// the key stay until the admin decides, except that the hosts of an invitation lose theirs.
+// the key stay until the admin decides, except that the hosts of an invitation lose theirs, which the admin must confirm.
 type Revoke struct {
 	Who      string     // a name or a key
 	KeepAll  bool       // void no version that counts now
@@ -29,7 +29,9 @@ type Target struct {
 }
 
 // Undecided reports whether the values of the target stay because the admin has not said what becomes of them.
-func (r Revoke) Undecided(t Target) bool { return !r.KeepAll && !r.Drop && !r.Review && !t.Invitation }
+func (r Revoke) Undecided(t Target) bool { return !r.decided() && !t.Invitation }
+
+func (r Revoke) decided() bool { return r.KeepAll || r.Drop || r.Review }
 
 func (r Revoke) text(ctx context.Context, p *change) ([]byte, error) {
 	if p.now == nil {
@@ -40,7 +42,7 @@ func (r Revoke) text(ctx context.Context, p *change) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Revoked = target
+	p.Revoked, p.StaysAdmin = target, p.admins.Has(target.Key)
 	if target.Already {
 		p.alreadyOut = target.Key
 	}
@@ -70,7 +72,7 @@ func (r Revoke) text(ctx context.Context, p *change) ([]byte, error) {
 
 func (r Revoke) guard(ctx context.Context, p *change) error {
 	undecided := r.Undecided(p.Revoked)
-	err := p.guardLoss(ctx, lossOptions{revokes: r.Who, keepAll: r.KeepAll || undecided})
+	err := p.guardLoss(ctx, lossOptions{revokes: r.Who, keepAll: r.KeepAll || undecided, decided: r.decided()})
 	if err == nil && undecided { // the key is locked out first, and the admin is asked afterwards
 		p.Question.Harmless = true
 	}

@@ -71,6 +71,9 @@ func expelHosts(p *change, e *effect) ([]byte, error) {
 			name = p.now.All.AliasOf(host.Key)
 		}
 		names = append(names, name)
+		if p.now != nil && p.now.Member(host.Key) {
+			p.expelled = append(p.expelled, name)
+		}
 	}
 	p.cautionOf(Hosts, "this also revokes the hosts that came by the invitation", names)
 	return text, nil

@@ -27,6 +27,7 @@ var recipes = []recipe{
 	{"backends", readBackends, backendsDeliver},
 	{"templates", readTemplates, templatesDeliver},
 	{"remote", readRemote, remoteDelivers},
+	{"admins", readAdmins, adminsFollow},
 }
 
 // outside is the machine of the admin, of the CI job and of the certificate authority. It never runs an agent.

@@ -21,8 +21,8 @@ func Admit(env *cli.Env) *cobra.Command {
 		Long: `Add hosts or keys to the policy and to a group. Running it again changes nothing.
 
 NAME is a member, or a host that "syncagent acl pending" lists. LINE is what "syncagent join" or
-"syncagent id new" has printed; FILE or standard input (-) has such lines. A line of "id new" needs
---group, unless it replaces a key.`,
+"syncagent id new" has printed; FILE or standard input (-) has such lines. A line of "id new", or one
+without quotes, needs --group unless it replaces a key.`,
 		Example: `  # Admit a host that is waiting
   syncagent acl admit web2
 

@@ -16,7 +16,7 @@ func Revoke(env *cli.Env) *cobra.Command {
 		Short: "Lock out a compromised key, and keep or void what it wrote",
 		Long: `Lock out a compromised key, permanently, and retire the invitations by which its host could return.
 Its values stay until you review or drop them: a terminal asks, and a script without a flag exits
-with 8. Revoking an invitation removes its hosts, and voids their values unless you add --keep-all.`,
+with 8. Revoking an invitation removes its hosts: a script then needs --keep-all or --drop.`,
 		Example: `  # Lock out a leaked key, and change no file
   syncagent acl revoke deploy --keep-all
 

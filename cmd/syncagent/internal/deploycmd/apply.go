@@ -280,12 +280,16 @@ func (d *deploy) putPolicy(ctx context.Context, sign func(context.Context, *cli.
 		_ = d.recordPolicy(ctx) // the step may have signed before it failed, and its error matters more
 		return err
 	}
+	before := *line
 	line.wrote()
 	if err := d.recordPolicy(ctx); err != nil {
 		return err
 	}
 	err := line.awaited(d.awaitPolicy(ctx))
-	if err == nil && d.policy.Unfinished() {
+	switch {
+	case api.CodeOf(err) == api.CodePrecondition: // another policy has won
+		*line = before
+	case err == nil && d.policy.Unfinished():
 		line.State = partly
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/config"
+	"syncagent/agent/keys"
 	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
@@ -45,7 +46,7 @@ everything. Anyone with admin.key controls the network: keep a copy in a safe pl
 	}
 	o.add(cmd)
 	o.fleet.add(cmd)
-	cmd.Flags().StringSliceVar(&o.admins, "admin", nil, "`PUBKEY` (12D3KooW...) of another admin")
+	cmd.Flags().StringSliceVar(&o.admins, "admin", nil, "`PUBKEY` (12D3KooW...) of another admin; give none, or at least two")
 	cli.GroupFlags(cmd, "the first member", "dir", "name", "listen", "http", "services")
 	cli.GroupFlags(cmd, "a fleet", "fleet", "peer", "until", "hosts", "group", "policy", "no-invitation")
 	return cmd
@@ -76,9 +77,9 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	case s.leftovers != nil:
 		return s.leftovers.refuseInit(s.layout, o.name)
 	}
-	pinned, err := acl.ParsePeerIDs(o.admins)
+	pinned, err := o.otherAdmins(&s.cfg)
 	if err != nil {
-		return cli.Usagef("--admin: %v", err)
+		return err
 	}
 	kept := safepath.Existing(s.cfg.IdentityFile(), s.cfg.AdminKeyFile())
 	identity, err := s.makeFiles()
@@ -117,6 +118,25 @@ func initNetwork(ctx context.Context, env *cli.Env, o initOptions) error {
 	signing.WarnUnreachable(env, signing.ConfigOf(&s.cfg), token.Bootstrap)
 	showToken(env, token)
 	return nil
+}
+
+// otherAdmins returns the keys of --admin. It refuses them if the network would have exactly two admin keys, with those that the
+// configuration lists and the one beside it.
+func (o initOptions) otherAdmins(cfg *config.Config) ([]record.PublicKey, error) {
+	pinned, err := acl.ParsePeerIDs(o.admins)
+	if err != nil {
+		return nil, cli.Usagef("--admin: %v", err)
+	}
+	own := "the key that init will make"
+	if key, err := keys.Load(cfg.AdminKeyFile()); err == nil {
+		own = record.KeyOf(key).String()
+	}
+	all := slices.Concat(acl.PeerIDs(pinned), cfg.Admins, []string{own})
+	slices.Sort(all)
+	if len(slices.Compact(all)) == 2 {
+		return nil, signing.RefuseTwoKeys("give its peer ID to a further --admin")
+	}
+	return pinned, nil
 }
 
 func initialisedAlready(ctx context.Context, env *cli.Env, s setup, o setupOptions) error {

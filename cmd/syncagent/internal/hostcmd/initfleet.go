@@ -70,9 +70,9 @@ func initFleet(env *cli.Env, o initOptions) error {
 	if _, err := os.Lstat(cfg.File); !errors.Is(err, fs.ErrNotExist) {
 		return fleetExists(env, cfg.File)
 	}
-	pinned, err := acl.ParsePeerIDs(o.admins)
+	pinned, err := o.otherAdmins(&cfg)
 	if err != nil {
-		return cli.Usagef("--admin: %v", err)
+		return err
 	}
 	plan, err := o.fleet.plan(env, time.Now())
 	if err != nil {

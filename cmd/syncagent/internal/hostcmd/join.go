@@ -171,7 +171,7 @@ func join(env *cli.Env, s setup, t joinToken, peers []string) error {
 		env.Hint("name a host that runs an agent: syncagent join TOKEN%s --peer HOST:PORT", s.quotedFlag())
 	}
 	id := acl.Identity{Alias: cfg.Name, Key: record.KeyOf(key)}
-	files, admission := ", and in the same directory identity.key", "to admit this host, run with the admin key: syncagent acl admit "+shell.Quote(id.String())
+	files, admission := ", and in the same directory identity.key", "to admit this host, run with the admin key: syncagent acl admit "+shell.Quote(id.String())+" --group @hosts"
 	if before != nil && !other {
 		files = "; the existing files of this network stay"
 	}

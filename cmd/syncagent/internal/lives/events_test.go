@@ -297,7 +297,7 @@ func (l *life) endInvitation() bool {
 	case !i.ended && l.dice.IntN(2) == 0:
 		l.insist(l.anyLive(), "acl", "retire", i.name)
 	case l.spare(guests...):
-		printed := l.sign(l.anyLive(guests...), "acl", "revoke", i.name).stderr
+		printed := l.sign(l.anyLive(guests...), "acl", "revoke", i.name, "--drop").stderr
 		for _, h := range guests {
 			if h.member() || strings.Contains(printed, "\n  "+h.name+"\n") { // listed among its hosts, not in a retired line
 				l.putOut(h)
@@ -364,15 +364,19 @@ func (l *life) handOver(at *host, flags ...string) {
 	l.checkReplaced(old, at)
 }
 
-// toNewKeys hands the network to two new keys. No host is too old, so it needs no --cut-off, whoever is away.
+// toNewKeys hands the network to two new keys and one for the safe. No host is too old, so it needs no --cut-off, whoever is away.
 func (l *life) toNewKeys(at *host, flags ...string) (files, ids []string) {
 	first, firstID := l.newKey(at)
 	second, secondID := l.newKey(at)
-	r := at.run(append([]string{"acl", "handover", first, secondID, "--admin-key", l.admins[0], "--admin-key", l.admins[1]}, flags...)...)
+	_, safeID := l.newKey(at)
+	r := at.try(append([]string{"acl", "handover", first, secondID, safeID, "--admin-key", l.admins[0], "--admin-key", l.admins[1]}, flags...)...)
 	l.t.Log(r)
+	if alone := r.code == cli.ExitReplicas && strings.Contains(r.stderr, "on this host only"); r.code != cli.ExitOK && !alone {
+		l.t.Fatal("the admins cannot hand over")
+	}
 	l.heard(r.stderr)
 	l.noteRetired(r.stderr)
-	return []string{first, second}, []string{firstID, secondID}
+	return []string{first, second}, []string{firstID, secondID, safeID}
 }
 
 // theft has a thief admit a key with the key of an admin. The admins hand the network over, from the last good policy.

@@ -170,20 +170,20 @@ var table = []row{
 	{of: "acl diff", line: "acl diff $D/policy", promise: "it tells that a value would be lost", client: true, before: dropsClient, atOnce: tellsOfLoss},
 	{of: "acl apply", line: "acl apply $D/policy -y --admin-key $ADMIN", promise: "no value is lost", client: true, before: dropsClient, refused: true},
 	{of: "acl apply", line: "acl apply $D/policy -y --keep --admin-key $ADMIN", promise: "all hosts get the policy, and no value is lost", client: true,
-		before: dropsClient, effect: unchanged, atOnce: namesWhoLacksPolicy, inEnd: clientIsOut},
+		remote: true, before: dropsClient, effect: unchanged, atOnce: all(policyHasLeft, namesWhoLacksPolicy), inEnd: clientIsOut},
 	{of: "acl edit", line: "acl edit --admin-key $ADMIN", promise: "all hosts get the policy in force, with the edit",
 		effect: unchanged, atOnce: namesWhoLacksPolicy, inEnd: sees("depot", "acl show", prints("identity depot $DEPOT", "# edited"))},
-	{of: "acl revert", line: "acl revert $SERIAL -y --admin-key $ADMIN", promise: "all hosts get the earlier rules", before: grantsWeb,
-		effect: unchanged, atOnce: namesWhoLacksPolicy, inEnd: exits("depot", "acl can web write $P", cli.ExitDenied)},
+	{of: "acl revert", line: "acl revert $SERIAL -y --admin-key $ADMIN", promise: "all hosts get the earlier rules", before: grantsWeb, remote: true,
+		effect: unchanged, atOnce: all(policyHasLeft, namesWhoLacksPolicy), inEnd: exits("depot", "acl can web write $P", cli.ExitDenied)},
 	{of: "acl admit", line: "acl admit @$D/line --group @clients --admin-key $ADMIN", promise: "all hosts know the key", before: newIdentity,
 		inEnd: sees("depot", "acl show", prints("identity $CLIENT"))},
 	{of: "acl retire", line: "acl retire $CLIENT -y --admin-key $ADMIN", promise: "the key is out on all hosts, and its values stay", client: true, remote: true,
-		inEnd: clientIsOut},
+		atOnce: policyHasLeft, inEnd: clientIsOut},
 	{of: "acl revoke", line: "acl revoke $CLIENT --drop -y --admin-key $ADMIN", promise: "another host knows, and all hosts void the values of the key", client: true, remote: true,
 		effect: values{"sec/signed": ""}, atOnce: all(policyHasLeft, namesWhoLacksPolicy)},
 	{of: "acl invite", line: "acl invite @clients --admin-key $ADMIN", promise: "all hosts know the invitation", inEnd: sees("depot", "acl invite", prints("@clients"))},
-	{of: "acl handover", line: "acl handover $ADMIN $D/new.key --admin-key $ADMIN --admin-key $D/new.key", promise: "all hosts trust the new key",
-		before: newIdentity, inEnd: sees("depot", "acl handover -o json", prints("$ID"))},
+	{of: "acl handover", line: "acl handover $ADMIN $D/new.key $D/safe.key --admin-key $ADMIN --admin-key $D/new.key", promise: "all hosts trust the new key",
+		remote: true, before: newAdminKeys, atOnce: policyHasLeft, inEnd: sees("depot", "acl handover -o json", prints("$ID"))},
 
 	// Looking at hosts.
 	{of: "status", line: "status -o json", promise: "it tells of values that the host lacks", atOnce: admitsGaps},
@@ -372,6 +372,11 @@ func keepsNewValue(tr *trial, r result) error {
 func newIdentity(tr *trial) {
 	tr.notes["ID"] = decode[identity](tr.t, tr.must(tr.subject, "id new $CLIENT --out $D/new.key -o json"))[0].Key
 	tr.write("line", "identity $CLIENT $ID\n")
+}
+
+func newAdminKeys(tr *trial) {
+	newIdentity(tr)
+	tr.must(tr.subject, "id new --out $D/safe.key")
 }
 
 func newToken(tr *trial) { tr.notes["TOKEN"] = tr.must(tr.subject, "token --admin-key $ADMIN").stdout }

@@ -50,7 +50,7 @@ type life struct {
 	grace       bool        // a host may have been off within the last hour, and then still counts overdue hosts as members
 }
 
-// newLife makes a network of one host, with two admins. It ends with the test.
+// newLife makes a network of one host, with two admins and a third key in the safe. It ends with the test.
 func newLife(t *testing.T, seed uint64, oneFile bool) *life {
 	dir, err := os.MkdirTemp("", "life") // the name of a test is too long for a socket
 	must(t, err)
@@ -71,7 +71,8 @@ func newLife(t *testing.T, seed uint64, oneFile bool) *life {
 		l.deck = []event{{"grow", (*life).grow}, {"rebuild", (*life).rebuild}} // first, while the invitation is open
 		l.kinds = slices.Concat(events, l.deck)
 	}
-	l.admins = []string{found(first, secondID), second}
+	_, safeID := l.newKey(first) // nobody needs its file
+	l.admins = []string{found(first, secondID+","+safeID), second}
 	l.sign(first, "acl", "apply", l.edited(first, "@hosts   /  rw\n", rules))
 	for range 20 { // so that the cost of a young network does not depend on a few dice
 		l.write(first)
@@ -80,8 +81,8 @@ func newLife(t *testing.T, seed uint64, oneFile bool) *life {
 }
 
 // foundByInit starts the host that makes the network, and returns the file of the admin key.
-func (l *life) foundByInit(first *host, secondAdmin string) string {
-	first.run("init", "--name", first.name, "--listen", wire.TCPAddress(first.place), "--admin", secondAdmin)
+func (l *life) foundByInit(first *host, otherAdmins string) string {
+	first.run("init", "--name", first.name, "--listen", wire.TCPAddress(first.place), "--admin", otherAdmins)
 	admin := l.newFile("")
 	must(l.t, os.Rename(filepath.Join(first.dir, "admin.key"), admin))
 	first.start()
@@ -146,7 +147,7 @@ func (l *life) trySign(at *host, args ...string) result {
 	l.t.Helper()
 	r := at.try(slices.Concat(args, []string{"--admin-key", pick(l, l.admins), at.socket()})...)
 	l.t.Log(r)
-	if r.code == cli.ExitReplicas && slices.Contains(args, "revoke") { // it is in force here, and the admin keeps the agent running
+	if r.code == cli.ExitReplicas { // it is in force here, and the admin keeps the agent running
 		r.code = cli.ExitOK
 	}
 	if r.code == cli.ExitPartly && strings.Contains(r.stderr, "may be registrations") { // it is in force, and no host here registers

@@ -13,9 +13,9 @@ import (
 // by another invitation.
 
 // foundByFile makes the shared file, starts its bootstrap host, and returns the file of the admin key.
-func (l *life) foundByFile(first *host, secondAdmin string) string {
+func (l *life) foundByFile(first *host, otherAdmins string) string {
 	dir := filepath.Join(l.dir, "fleet")
-	first.run("init", "--fleet", dir, "--peer", first.hostPort(), "--admin", secondAdmin, "--until", "3650d")
+	first.run("init", "--fleet", dir, "--peer", first.hostPort(), "--admin", otherAdmins, "--until", "3650d")
 	l.shared = &invitation{name: "invite-hosts", file: filepath.Join(dir, "syncagent.yaml"), group: core}
 	l.invitations = append(l.invitations, l.shared)
 	l.install(first, first)

@@ -8,6 +8,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/record"
 )
 
 const (
@@ -25,12 +26,12 @@ type AdmitOptions struct {
 	All, Replace, Yes bool
 	Drop              bool
 
-	fromIDNew map[string]bool // by peer ID; chooseHosts fills it
+	origins map[record.PublicKey]policy.Origin // chooseHosts fills it
 }
 
 // Admit adds hosts or keys to the policy, or to groups.
 func Admit(ctx context.Context, env *cli.Env, args []string, o AdmitOptions) error {
-	o.fromIDNew = map[string]bool{}
+	o.origins = map[record.PublicKey]policy.Origin{}
 	hosts, err := chooseHosts(ctx, env, args, o)
 	if err == nil {
 		err = checkKeys(ctx, env, hosts)
@@ -38,8 +39,8 @@ func Admit(ctx context.Context, env *cli.Env, args []string, o AdmitOptions) err
 	if err != nil || len(hosts) == 0 {
 		return err
 	}
-	edit := policy.Admit{Hosts: hosts, Groups: o.Groups, GroupGiven: o.GroupGiven, Replace: o.Replace, Drop: o.Drop, FromIDNew: o.fromIDNew}
-	_, err = run{consent: consent{yes: o.Yes}}.apply(ctx, env, o.AdminKey, edit)
+	edit := policy.Admit{Hosts: hosts, Groups: o.Groups, GroupGiven: o.GroupGiven, Replace: o.Replace, Drop: o.Drop, Origins: o.origins}
+	_, err = run{consent: consent{yes: o.Yes}, onlyAdds: !o.Replace}.apply(ctx, env, o.AdminKey, edit)
 	return err
 }
 

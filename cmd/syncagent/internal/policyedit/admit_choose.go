@@ -22,7 +22,7 @@ import (
 func chooseHosts(ctx context.Context, env *cli.Env, words []string, o AdmitOptions) ([]acl.Identity, error) {
 	names := strings.Fields(unquoted(strings.Join(words, " ")))
 	if len(names) == 2 && acl.CheckAlias(names[0]) == nil && acl.LooksLikeKey(names[1]) { // the word identity is missing
-		return chooseLines(ctx, env, []string{"identity", names[0], names[1]}, o)
+		return chooseLines(ctx, env, append([]string{"identity"}, words...), o)
 	}
 	if !o.All && (len(names) == 0 || slices.Contains(names, "identity") || names[0] == "-" || names[0][0] == '@') {
 		return chooseLines(ctx, env, words, o)
@@ -66,22 +66,23 @@ func chooseHosts(ctx context.Context, env *cli.Env, words []string, o AdmitOptio
 
 // chooseLines returns the hosts that identity lines mean.
 func chooseLines(ctx context.Context, env *cli.Env, words []string, o AdmitOptions) ([]acl.Identity, error) {
-	hosts, err := identityLines(env, words, o.fromIDNew)
+	hosts, err := identityLines(env, words, o.origins)
 	if err != nil {
 		return nil, err
+	}
+	split := isSplit(words)
+	for _, id := range hosts {
+		if split && o.origins[id.Key] == policy.FromJoin {
+			o.origins[id.Key] = policy.Split
+		}
 	}
 	if o.Replace { // policy.Admit checks the keys that replace none
 		return hosts, inheritNames(ctx, env, hosts)
 	}
 	for _, id := range hosts {
-		if o.fromIDNew[id.Key.String()] && !o.GroupGiven {
-			return nil, policy.NoGroup(id.Alias)
+		if err := o.origins[id.Key].RefuseDefaultGroup(id.Alias); err != nil && !o.GroupGiven {
+			return nil, err
 		}
-	}
-	// Without quotes, the shell drops the comment of `id new`, and all flags after it.
-	if len(words) > 1 && !o.GroupGiven && !o.Yes && env.Stdin.IsTerminal() {
-		env.Note("if you have typed --group after a #, the shell has dropped it: put the line in quotes")
-		return hosts, env.Confirm(false, "admit "+api.Counted(len(hosts), "key")+" to "+policy.DefaultGroup)
 	}
 	return hosts, nil
 }

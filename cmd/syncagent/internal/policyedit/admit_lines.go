@@ -2,6 +2,7 @@ package policyedit
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"filippo.io/edwards25519"
@@ -9,8 +10,10 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/signing"
+	"syncagent/internal/record"
 	"syncagent/internal/text/lazyregexp"
 	"syncagent/internal/text/usertext"
 )
@@ -21,8 +24,8 @@ var (
 )
 
 // identityLines reads the lines of hosts to admit: the arguments, or the text of @FILE or standard input. Each line may be
-// several arguments. It notes in fromIDNew, by peer ID, which lines come from `id new`.
-func identityLines(env *cli.Env, words []string, fromIDNew map[string]bool) (hosts []acl.Identity, err error) {
+// several arguments. It notes in origins which lines come from `id new`.
+func identityLines(env *cli.Env, words []string, origins map[record.PublicKey]policy.Origin) (hosts []acl.Identity, err error) {
 	const hint = "LINE is what `syncagent join` printed: identity NAME PEERID"
 	text, seen, err := env.TextOf("list", strings.Join(words, " "), acl.MaxText)
 	if err != nil {
@@ -32,7 +35,8 @@ func identityLines(env *cli.Env, words []string, fromIDNew map[string]bool) (hos
 		text = ""
 	}
 	for _, m := range markedKey().FindAllStringSubmatch(text, -1) {
-		fromIDNew[m[1]] = true
+		key, _ := record.ParsePublicKey(m[1]) // ParseIdentity reports a wrong one
+		origins[key] = policy.FromIDNew
 	}
 	text = markedKey().ReplaceAllString(text, "$1") // the shell may have joined the lines, so this comment must not hide the next ones
 	words = strings.Fields(unquoted(comment().ReplaceAllString(text, "")))
@@ -48,6 +52,11 @@ func identityLines(env *cli.Env, words []string, fromIDNew map[string]bool) (hos
 		return nil, cli.Usagef("no line to admit").WithHint(hint)
 	}
 	return hosts, nil
+}
+
+// isSplit reports whether a shell has split an identity line into words: its key is then an argument of its own.
+func isSplit(words []string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return acl.LooksLikeKey(strings.TrimSpace(unquoted(word))) })
 }
 
 // checkKeys refuses keys that were mistyped, as far as anybody can tell: a host may wait with the right one, and half of all numbers of

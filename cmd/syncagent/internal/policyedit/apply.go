@@ -56,7 +56,7 @@ func (o ApplyOptions) readFile(env *cli.Env, name string) (f policy.File, err er
 func (o ApplyOptions) applyFile(ctx context.Context, env *cli.Env, file policy.File, r run) (outcome, error) {
 	r.yes = o.Loss.yes
 	out, err := r.apply(ctx, env, o.AdminKey, file)
-	if err == nil {
+	if err == nil || out.signed != nil {
 		reportClosed(env, out.Closed, "a revoked host", o.AdminKey, false)
 	}
 	return out, err

@@ -1,9 +1,11 @@
 package policyedit
 
 import (
+	"cmp"
 	"context"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/editor"
 	"syncagent/cmd/syncagent/internal/signing"
@@ -35,13 +37,18 @@ func Edit(ctx context.Context, env *cli.Env, _ []string, o ApplyOptions) error {
 	}
 	ctx, stop := d.Edit(ctx)
 	defer stop()
+	var unconfirmed error // the text is in force, so its draft can go
 	_, err = d.Save(ctx, func() error {
 		file, err := o.readFile(env, d.File)
 		if err != nil {
 			return err
 		}
 		_, err = o.applyFile(ctx, env, file, run{checkBase: stillOpened})
+		if api.CodeOf(err) == api.CodeReplicas {
+			unconfirmed = api.ErrorOf(err).WithHint("keep this agent running; `%s` succeeds once another member has the policy", repeatPolicy)
+			return nil
+		}
 		return err
 	})
-	return err
+	return cmp.Or(err, unconfirmed)
 }

@@ -110,8 +110,9 @@ func checkFollowers(ctx context.Context, env *cli.Env, network *signing.Network,
 		WithHint("start and upgrade them, retire them, or correct admins in their configurations; --cut-off goes on without them")
 }
 
-// awaitFollowers waits until the hosts that answer trust the new keys, and names all that do not.
-func awaitFollowers(ctx context.Context, env *cli.Env, network *signing.Network) error {
+// awaitFollowers waits until the hosts that answer trust the new keys, and names all that do not. AllCould says that every host was able
+// to follow just before the handover.
+func awaitFollowers(ctx context.Context, env *cli.Env, network *signing.Network, allCould bool) error {
 	began := time.Now()
 	f, err := askFollowers(ctx, env, network)
 	for err == nil && len(f.pending) > 0 && time.Since(began) < followWait && pause.For(ctx, followEvery) {
@@ -127,7 +128,13 @@ func awaitFollowers(ctx context.Context, env *cli.Env, network *signing.Network)
 	if len(f.silent) > 0 {
 		env.Warn("%s", cli.Listed("these hosts did not answer; they follow when they are back", f.silent))
 	}
-	if len(f.pending) > 0 {
+	switch {
+	case allCould && len(f.unable) > 0:
+		return api.Errorf(api.CodePrecondition, "the handover is in force here, but not all hosts can follow it: another one may have been made at the same time").
+			WithHint("`syncagent acl handover` shows whom each host trusts")
+	case len(f.done) < 2 && len(f.silent)+len(f.pending) > 0:
+		return api.Errorf(api.CodeReplicas, "the handover is in force on this host only: the others still trust the earlier keys").WithHint(hintRepeat)
+	case len(f.pending) > 0:
 		return api.Errorf(api.CodeTimeout, "%s", cli.Listed("the handover is in force here, but these hosts have not followed yet", f.pending)).
 			WithHint("`syncagent acl handover` shows whom each host trusts")
 	}

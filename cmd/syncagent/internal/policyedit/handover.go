@@ -19,7 +19,7 @@ import (
 // HandoverOptions are the flags of Handover.
 type HandoverOptions struct {
 	AdminKeys []string
-	From      string
+	From, Out string
 	CutOff    bool
 	Loss      lossOptions
 }
@@ -30,23 +30,65 @@ func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOption
 		env.IgnoredExcept("without KEY, the command lists the admin keys of the hosts")
 		return listAdmins(ctx, env)
 	}
+	if o.Out != "" && o.From != "" {
+		return cli.Usagef("the file of --out does not record --from").WithHint("the last admin who signs gives --from")
+	}
 	network, err := signing.FindNetwork(ctx, env)
 	if err != nil {
 		return err
 	}
-	to, signers, err := handoverKeys(network, args, o.AdminKeys)
+	begun, err := readHandover(network, args)
+	if err != nil {
+		return err
+	}
+	to, signers, err := handoverKeys(network, args, begun, o.AdminKeys)
 	if err != nil {
 		return err
 	}
 	if slices.Equal(to, network.Admins.Keys()) {
 		env.Note("nothing to change")
-		return thenAwaitFollowers(ctx, env, network, offerToSignOrders(ctx, env, network, args, signers, o))
+		unsigned := offerToSignOrders(ctx, env, network, args, signers, o)
+		return cmp.Or(unsigned, awaitFollowers(ctx, env, network, false))
 	}
-	removesKey := slices.ContainsFunc(network.Admins.Keys(), func(key record.PublicKey) bool { return !slices.Contains(to, key) })
-	admin, err := network.Successor(to, signers)
+	h, err := network.SignHandover(to, begun, signers)
+	if err == nil {
+		err = guardTwoKeys(env, h)
+	}
+	if err == nil && begun != nil {
+		err = confirmHandover(ctx, env, *begun, o.Loss.yes)
+	}
+	switch {
+	case err != nil:
+		return err
+	case o.Out != "":
+		env.Ignored("with --out, the policy does not change", "cut-off", "keep", "drop")
+		return writeHandover(env, network, h, o.Out)
+	}
+	admin, err := network.Successor(h, signers)
 	if err != nil {
 		return err
 	}
+	return completeHandover(ctx, env, admin, h, args, o)
+}
+
+// guardTwoKeys refuses a handover to exactly two keys. It only warns if the network has two already, or drops one of three: that key may
+// be stolen, and must not stay until somebody has made another.
+func guardTwoKeys(env *cli.Env, h acl.Handover) error {
+	if len(h.To) != 2 {
+		return nil
+	}
+	addsKey := slices.ContainsFunc(h.To, func(key record.PublicKey) bool { return !slices.Contains(h.From, key) })
+	dropsOneOfThree := len(h.From) == 3 && !addsKey
+	if len(h.From) != 2 && !dropsOneOfThree {
+		return signing.RefuseTwoKeys("name it as a further KEY")
+	}
+	env.Warn(signing.TwoKeysRisk)
+	env.Hint("add a third key for the safe with another handover, while you have both keys")
+	return nil
+}
+
+// completeHandover puts a handover in force that has all its signatures.
+func completeHandover(ctx context.Context, env *cli.Env, admin *signing.Admin, h acl.Handover, args []string, o HandoverOptions) error {
 	good, err := lastGoodPolicy(ctx, env, admin, o.From)
 	if err != nil {
 		return err
@@ -60,7 +102,7 @@ func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOption
 	if err != nil {
 		return err
 	}
-	env.Note("the admins are now %s", acl.JoinKeys(to, ", "))
+	env.Note("the admins are now %s", acl.JoinKeys(h.To, ", "))
 	env.Note("make a new backup: earlier ones know only the earlier keys")
 	published, err := services.ReadOutlines(ctx, env.Services())
 	if err != nil {
@@ -70,10 +112,11 @@ func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOption
 		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
 	}
 	reportClosed(env, report.Closed, "a thief", "NEWKEY", false)
-	if removesKey {
+	if slices.ContainsFunc(h.From, func(key record.PublicKey) bool { return !admin.Admins.Has(key) }) {
 		warnOfOpenInvitations(ctx, env)
 	}
-	err = thenAwaitFollowers(ctx, env, admin.Network, carryOrders(ctx, env, admin, args, o.From != ""))
+	unsigned := carryOrders(ctx, env, admin, args, o.From != "")
+	err = cmp.Or(unsigned, awaitFollowers(ctx, env, admin.Network, !o.CutOff)) // the first error says what to repeat
 	if !report.Unseen {
 		return err
 	}
@@ -86,14 +129,11 @@ func Handover(ctx context.Context, env *cli.Env, args []string, o HandoverOption
 	return err
 }
 
-// thenAwaitFollowers reports on the hosts even if an earlier step has failed. That step's error comes first: it says what to repeat.
-func thenAwaitFollowers(ctx context.Context, env *cli.Env, network *signing.Network, failed error) error {
-	err := awaitFollowers(ctx, env, network)
-	return cmp.Or(failed, err)
-}
-
-// handoverKeys returns the new admins, ascending, and all private keys that the user gave.
-func handoverKeys(network *signing.Network, args, files []string) (to []record.PublicKey, signers []ed25519.PrivateKey, err error) {
+// handoverKeys returns the new admins, ascending, and all private keys that the user gave. Begun may be nil.
+func handoverKeys(network *signing.Network, args []string, begun *acl.Handover, files []string) (to []record.PublicKey, signers []ed25519.PrivateKey, err error) {
+	if begun != nil {
+		to, args = begun.To, nil
+	}
 	for _, word := range args {
 		if id, err := record.ParsePublicKey(word); err == nil {
 			to = append(to, id)

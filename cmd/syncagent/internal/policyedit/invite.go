@@ -71,7 +71,7 @@ func Invite(ctx context.Context, env *cli.Env, args []string, o InviteOptions) e
 		return err
 	}
 	i.Key, i.Group = record.KeyOf(key), group
-	out, err := run{}.applyAs(ctx, env, admin, policy.Invite{Invitation: i})
+	out, err := run{onlyAdds: true}.applyAs(ctx, env, admin, policy.Invite{Invitation: i})
 	if err != nil {
 		return err
 	}

@@ -175,23 +175,33 @@ func (plan *Plan) apply(ctx context.Context, env *cli.Env, file policy.File, bas
 const memberWait = 10 * time.Second
 
 // Await returns when all members have the policy in force, or all that are connected. Invited hosts that have stopped do not count.
+// A policy that takes a right away needs at least one other member.
 func (plan *Plan) Await(ctx context.Context, env *cli.Env, onlyConnected bool) error {
 	awaited := func(m member) bool { return !m.GetStopped() && (m.reached() || !onlyConnected) }
 	patience := env.Patience(memberWait)
-	open, _, err := awaitMembers(ctx, env, member.hasPolicy, func(open []member, _ int, waited time.Duration) bool {
+	others, confirmed, err := awaitMembers(ctx, env, member.hasPolicy, func(open []member, _ int, waited time.Duration) bool {
 		return waited < patience && slices.ContainsFunc(open, awaited)
 	})
-	open = slices.DeleteFunc(open, func(m member) bool { return !awaited(m) })
+	open := slices.DeleteFunc(slices.Clone(others), func(m member) bool { return !awaited(m) })
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
 		return api.Errorf(api.CodeReplicas, "cannot tell which members have the policy: %v", err)
 	case lostToFork(ctx, env, plan.signed):
-		return api.Errorf(api.CodeReplicas, "another policy was made at the same time, and is in force instead").WithHint("`syncagent acl log` says what to do")
+		return lostRace()
 	case len(open) > 0:
 		return api.Errorf(api.CodeReplicas, "the policy is not confirmed by %s", cli.Some(namesOf(open))).
 			WithHint("a host gets it when it connects; --wait connected leaves out hosts that are off")
+	case confirmed > 0 || len(others) == 0 || plan.Drift:
+		return nil
+	}
+	var change reach
+	if plan.Signed() {
+		change.before = plan.base
+	}
+	if change.mustLeave(ctx, env, others) {
+		return onlyHere(others)
 	}
 	return nil
 }

@@ -12,20 +12,23 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/inforce"
+	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/firstsync"
+	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/unary"
 )
 
 // A policy is made on one host, which may be cut off. That refuses no change. But before a change that keeps versions, the command says
-// whose writes it may not have seen, and after every change it says which members lack the policy.
+// whose writes it may not have seen, and after every change it says which members lack the policy. If all of them lack a policy that
+// takes a right away, the command fails.
 //
-// Both wait only for hosts that are reached, so they cost one question if all others are up to date or away.
+// Apart from that case, both wait only for hosts that are reached, so they cost one question if all others are up to date or away.
 
 const (
 	reachWait   = 2 * time.Second        // for hosts that are reached
-	revokeWait  = 5 * time.Second        // for the first host that confirms a revocation
+	revokeWait  = 5 * time.Second        // for the first host that confirms a revocation, or any other loss of a right
 	firstAnswer = 500 * time.Millisecond // for a host to answer; it grows whenever one does not
 	firstPause  = 10 * time.Millisecond  // between two questions; it doubles
 	longestRest = 250 * time.Millisecond
@@ -46,6 +49,13 @@ func (m member) reached() bool { return m.GetState() != apiv1.HostState_HOST_STA
 // dialling reports whether the agent has an address of a member that is not connected, and no attempt has failed yet.
 func (m member) dialling() bool {
 	return !m.reached() && !m.paused && !m.GetStopped() && m.peer.GetAddr() != "" && m.peer.GetError() == ""
+}
+
+// mayRun reports whether the member may be running with an earlier policy. That is not so for an invited host that has said that it
+// stops, nor for a host that was admitted and never started: an agent that has met a member has spread its address or its heartbeat.
+func (m member) mayRun() bool {
+	hasRun := m.peer.GetAddr() != "" || m.GetFollowsHandovers() || m.GetLastHeard() != nil || len(m.GetInvitations()) > 0
+	return m.reached() || (hasRun && !m.GetStopped())
 }
 
 // hasPolicy reports whether the member has the policy of the agent, whose report is own.
@@ -155,21 +165,82 @@ func withoutStopped(members []member) []member {
 	return slices.DeleteFunc(slices.Clone(members), member.GetStopped)
 }
 
-// reportReach waits briefly for the members to get the policy in force, and says which of them lack it. Signed is the text that the
-// command has applied, or nil.
-func reportReach(ctx context.Context, env *cli.Env, signed []byte) {
+// untilLeft is the end of awaitMembers for a change that at least one member must get. It also waits for members that the agent has
+// failed to dial: a script may narrow the policy right after it has restarted them.
+func untilLeft(open []member, confirmed int, waited time.Duration) bool {
+	if confirmed > 0 {
+		return whileReached(open, confirmed, waited)
+	}
+	return waited < revokeWait && slices.ContainsFunc(open, func(m member) bool { return m.reached() || (m.mayRun() && !m.paused) })
+}
+
+const hintRepeat = "keep this agent running, and repeat the command until it succeeds. `syncagent hosts` shows which hosts are reached"
+
+// reach is a change that a command has put in force on its agent, or has found in force there.
+type reach struct {
+	signed   []byte      // the text that the command has applied, or nil
+	before   *acl.Signed // the text that it has replaced; nil: the last one with other rules
+	onlyAdds bool        // the command takes no right away
+}
+
+// confirm waits briefly for the members to get the policy in force, and says which of them lack it. It fails if another change has won,
+// or if this one takes a right away and has not left the host.
+func (r reach) confirm(ctx context.Context, env *cli.Env) error {
 	open, confirmed, err := awaitMembers(ctx, env, member.hasPolicy, whileReached)
-	open = withoutStopped(open)
+	mustLeave := confirmed == 0 && (err != nil || len(open) > 0) && r.mustLeave(ctx, env, open)
+	if mustLeave && err == nil {
+		env.IfInterrupted("the policy is in force on this host, and goes on to the others", hintRepeat)
+		open, confirmed, err = awaitMembers(ctx, env, member.hasPolicy, untilLeft)
+	}
 	switch {
+	case mustLeave && ctx.Err() != nil:
+		return ctx.Err()
+	case lostToFork(ctx, env, r.signed):
+		return lostRace()
+	case mustLeave && err != nil:
+		return api.Errorf(api.CodeReplicas, "the policy is in force on this host, but the state of the others is unknown: %v", err).WithHint(hintRepeat)
+	case mustLeave && confirmed == 0 && len(open) > 0:
+		return onlyHere(open)
 	case err != nil:
 		env.Note("cannot tell which members have the policy: %v", err)
-	case lostToFork(ctx, env, signed):
-		env.Warn("another policy was made at the same time, and is in force instead of this one: `syncagent acl log` says what to do")
-	case len(open) > 0:
+	case len(withoutStopped(open)) > 0:
 		env.Note("not confirmed by %s: a host gets the policy when it connects to one that has it", cli.Some(namesOf(open)))
 	case confirmed > 0:
 		env.Note("confirmed by %s", api.Counted(confirmed, "other member"))
 	}
+	return nil
+}
+
+// mustLeave reports whether the change may take a right away that other members still grant. Open has all other members, or is empty if
+// the agent has not listed them.
+func (r reach) mustLeave(ctx context.Context, env *cli.Env, open []member) bool {
+	if r.onlyAdds || (len(open) > 0 && !slices.ContainsFunc(open, member.mayRun)) {
+		return false
+	}
+	taken, err := policy.RestrictionSince(ctx, agent{env}, r.before)
+	if err != nil { // as when the caller has replaced its own key
+		return len(open) > 0 || r.before == nil || mayHaveOthers(r.before)
+	}
+	remains := func(m member) bool {
+		key, _ := record.ParsePublicKey(m.GetPeerId()) // the zero key has not joined
+		return m.mayRun() && !taken.Joined[key]
+	}
+	return taken.Any && (len(open) == 0 || slices.ContainsFunc(open, remains))
+}
+
+// mayHaveOthers reports whether a text allows more than one member.
+func mayHaveOthers(text *acl.Signed) bool {
+	return len(text.File.Invitations()) > 0 || acl.CompileFile(text.Network, text.File).MemberCount() > 1
+}
+
+func onlyHere(open []member) error {
+	return api.Errorf(api.CodeReplicas, "the policy is in force on this host only, so the rights that it takes away still work elsewhere: no other member has confirmed it (%s)",
+		cli.Some(namesOf(open))).WithHint(hintRepeat)
+}
+
+func lostRace() error {
+	return api.Errorf(api.CodePrecondition, "another policy was made at the same time, and is in force instead of this one").
+		WithHint("`syncagent acl log` lists what is missing, and says how to merge the two")
 }
 
 // lostToFork reports whether the policy in force is known to lack the changes of a signed text.
@@ -182,7 +253,7 @@ func lostToFork(ctx context.Context, env *cli.Env, signed []byte) bool {
 	return err == nil && !now.Descends(own)
 }
 
-// confirmRevoked is reportReach for a revocation. It fails if there are other members and none has the policy.
+// confirmRevoked is reach.confirm for a revocation, which stays in force even if it loses a race.
 func confirmRevoked(ctx context.Context, env *cli.Env, who string) error {
 	again := func(open []member, confirmed int, waited time.Duration) bool {
 		if confirmed > 0 {

@@ -16,13 +16,13 @@ func Revert(ctx context.Context, env *cli.Env, args []string, o ApplyOptions) er
 	}
 	if old.GetInForce() {
 		env.Note("nothing to change")
-		return nil
+		return reach{}.confirm(ctx, env)
 	}
 	signed, err := acl.ParseSigned(old.GetSigned())
 	if err != nil {
 		return err
 	}
-	r := run{consent: consent{yes: o.Loss.yes}, once: true} // a second attempt would also undo a change that the admin has not seen
+	r := run{consent: consent{yes: o.Loss.yes}, resigns: true, once: true} // a second attempt would also undo a change that the admin has not seen
 	_, err = r.apply(ctx, env, o.AdminKey, policy.Revert{To: signed, Untrusted: old.GetUntrusted(), OnLoss: o.Loss.onLoss()})
 	return err
 }

@@ -37,9 +37,11 @@ type RevokeOptions struct {
 // revocation is one run of the command.
 type revocation struct {
 	RevokeOptions
-	edit   policy.Revoke
-	target policy.Target // known once lockOut has succeeded
-	unseen bool          // likewise; see policy.Report
+	edit policy.Revoke
+
+	// These are known once lockOut has succeeded. See policy.Report.
+	target             policy.Target
+	unseen, staysAdmin bool
 }
 
 // Revoke locks a key out permanently.
@@ -66,6 +68,9 @@ func Revoke(ctx context.Context, env *cli.Env, args []string, o RevokeOptions) e
 	if err := r.lockOut(ctx, env, admin); err != nil || o.DryRun {
 		return err
 	}
+	if r.staysAdmin { // until that has changed, neither new secrets nor a review help
+		return staysAdmin(r.edit.Who)
+	}
 	env.Note("%s is revoked; replace all secrets that it could read", r.edit.Who)
 	if r.target.Client {
 		env.Hint("programs such as curl do not sign their writes over TLS: these stay, in the name of the agent that accepted them; its log names the caller")
@@ -91,7 +96,7 @@ func (r *revocation) lockOut(ctx context.Context, env *cli.Env, admin *signing.A
 	if err != nil {
 		return err
 	}
-	r.target, r.unseen = out.Revoked, out.Unseen
+	r.target, r.unseen, r.staysAdmin = out.Revoked, out.Unseen, out.StaysAdmin
 	reportClosed(env, out.Closed, r.edit.Who, r.AdminKey, r.DryRun)
 	if r.DryRun {
 		if r.edit.Undecided(r.target) {

@@ -12,7 +12,7 @@ func AddRules(ctx context.Context, env *cli.Env, adminKey string, rules []string
 	if len(rules) == 0 {
 		return nil
 	}
-	if _, err := (run{step: true}).apply(ctx, env, adminKey, policy.AddRules(rules)); err != nil {
+	if _, err := (run{step: true, onlyAdds: true}).apply(ctx, env, adminKey, policy.AddRules(rules)); err != nil {
 		return err
 	}
 	for _, rule := range rules {

@@ -28,6 +28,8 @@ type run struct {
 	consent
 	once      bool                    // the command cannot start again from a newer policy
 	confirms  bool                    // the command asks the members itself whether they have the text, and then reports Unseen
+	onlyAdds  bool                    // the change takes no right away, so no other member has to confirm it
+	resigns   bool                    // a repeated command signs the same rules again, so its base does not show what it takes away
 	step      bool                    // the command has a result of its own, so that of this change is only a note
 	checkBase func(*acl.Signed) error // refuses the policy in force, which may be nil; optional
 }
@@ -73,14 +75,8 @@ func (r run) applyAs(ctx context.Context, env *cli.Env, admin *signing.Admin, ed
 		if err == nil && plan.Text == nil && !r.dryRun {
 			err = removeLeftovers(ctx, env, plan.Leftovers)
 		}
-		if err == nil && !r.confirms {
-			reportReach(ctx, env, out.signed)
-		}
-		if err == nil && out.signed != nil {
-			Show(env, plan.Afterwards...)
-		}
-		if err == nil && out.Unseen && !r.confirms && !r.dryRun {
-			return out, unseenError(ctx, env)
+		if err == nil {
+			return out, r.conclude(ctx, env, base, out)
 		}
 		if api.CodeOf(err) != api.CodePrecondition || r.once || attempt == maxAttempts {
 			return out, err
@@ -89,6 +85,27 @@ func (r run) applyAs(ctx context.Context, env *cli.Env, admin *signing.Admin, ed
 			return out, ctx.Err()
 		}
 	}
+}
+
+// conclude reports on a change that is in force on the agent, and returns why it is not complete.
+func (r run) conclude(ctx context.Context, env *cli.Env, base *policy.Base, out outcome) error {
+	change := reach{signed: out.signed, onlyAdds: r.onlyAdds}
+	if out.signed != nil && !r.resigns {
+		change.before = base.InForce()
+	}
+	if out.signed != nil {
+		Show(env, out.Afterwards...)
+	}
+	if r.confirms || r.dryRun {
+		return nil
+	}
+	if err := change.confirm(ctx, env); err != nil {
+		return err
+	}
+	if out.Unseen {
+		return unseenError(ctx, env)
+	}
+	return nil
 }
 
 // load returns what the change starts from, if the admin may build on it.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -116,35 +115,6 @@ func NoAdminKey(file string, err error) error {
 		return api.Errorf(api.CodeNoKeyFile, "no admin key %s", file).WithHint(hintNameKey)
 	}
 	return err
-}
-
-// Successor hands the network over to other keys, and returns the admin who signs the policy that says so. The signers must include
-// more than half of the present admins, and a new one: a handover to a key that nobody has would lock everybody out. They all sign the
-// policy, so that agents of earlier releases take it and pass it on.
-func (n *Network) Successor(to []record.PublicKey, signers []ed25519.PrivateKey) (*Admin, error) {
-	switch {
-	case n.noAgent != nil:
-		return nil, n.noAgent
-	case n.Admins.IsFixed():
-		return nil, cli.Usagef("this host follows no handover").WithHint("remove admins_fixed from its configuration, and restart the agent")
-	}
-	for _, key := range signers {
-		if me := record.KeyOf(key); !n.Admins.Has(me) && !slices.Contains(to, me) {
-			return nil, cli.Usagef("%s is no admin of this network, and none of the new keys", me).WithHint("%s", n.whoIsAdmin())
-		}
-	}
-	h, err := n.Admins.HandOver(to, time.Now(), signers...)
-	if err != nil {
-		return nil, cli.Usagef("%v", err).
-			WithHint("repeat --admin-key for each; %s\nif too many are lost, write the new keys into admins on every host", n.whoIsAdmin())
-	}
-	i := slices.IndexFunc(signers, func(key ed25519.PrivateKey) bool { return slices.Contains(to, record.KeyOf(key)) })
-	if i < 0 {
-		return nil, cli.Usagef("one of the new keys must sign, to prove that you have it").WithHint("name its file in place of its peer ID, or add it with --admin-key")
-	}
-	next := *n
-	next.Admins, err = n.Admins.Follow([]acl.Handover{h})
-	return &Admin{Network: &next, Key: signers[i], cosigners: signers, replaces: n}, err
 }
 
 // CheckBase fails unless an admin has signed the policy that a change starts from, which may be nil. Otherwise a stolen host could have any
