@@ -190,6 +190,8 @@ func (env *Env) hintWrongNetwork() string {
 		by = "SYNCAGENT_SERVER"
 	case env.Socket != "":
 		by = "SYNCAGENT_SOCKET"
+	case env.fleet.namedBy == env.ConfigFile:
+		return "check api.socket in that file; if its network has changed, restart the agent"
 	default:
 		return "name a client file of that network with --config; `syncagent config client` makes one"
 	}
