@@ -52,7 +52,7 @@ func newRun(from deployrecord.Record, path string, name deployrecord.Name, holde
 				v, _, _ = record.ParseVersion(w.Version) // what is invalid is too old
 				v.Index = 0
 			}
-			if w.Part == part && r.mayHaveMade(v.HLC.Time()) && v.HLC <= holder.HLC {
+			if w.Part == part && r.mayHaveMade(v.HLC.Time()) {
 				r.writes = append(r.writes, v)
 			}
 		}
@@ -92,6 +92,7 @@ type grouper struct {
 	runs    map[signedBy[string]]*Change         // by the path of their record
 	claims  map[signedBy[record.Version]]*Change // the writes that records name, and that have not come yet
 	authors map[record.Version]record.PublicKey  // of the writes that have come
+	alone   map[signedBy[record.Version]]*Change // the writes that no record has named so far
 	oldest  record.HLC                           // of all claims
 
 	visible, paths int // the changes that match, and their paths
@@ -102,6 +103,7 @@ func (l *Log) newGrouper(prefix string, own bool) *grouper {
 	return &grouper{
 		Log: l, prefix: prefix, own: own, oldest: ^record.HLC(0), runs: map[signedBy[string]]*Change{},
 		claims: map[signedBy[record.Version]]*Change{}, authors: map[record.Version]record.PublicKey{},
+		alone: map[signedBy[record.Version]]*Change{},
 	}
 }
 
@@ -134,6 +136,9 @@ func (g *grouper) add(w crdtstore.Logged) error {
 	if c.run == nil && c.matches {
 		g.changes = append(g.changes, c)
 	}
+	if c.run == nil && !c.own {
+		g.alone[signedBy[record.Version]{w.Author, w.Version}] = c
+	}
 	return nil
 }
 
@@ -153,10 +158,27 @@ func (g *grouper) changeOf(w crdtstore.Logged) *Change {
 	g.runs[key] = c
 	g.changes = append(g.changes, c)
 	for _, v := range c.run.writes {
-		g.claims[signedBy[record.Version]{w.Author, v}] = c
-		g.oldest = min(g.oldest, v.HLC)
+		claim := signedBy[record.Version]{w.Author, v}
+		if part := g.alone[claim]; part != nil {
+			delete(g.alone, claim)
+			g.join(c, part)
+		} else if _, came := g.authors[v]; !came {
+			g.claims[claim] = c
+			g.oldest = min(g.oldest, v.HLC)
+		}
 	}
 	return c
+}
+
+// join adds a write to its run that is dated after the record: within the same millisecond, or above a version that was dated ahead.
+func (g *grouper) join(c, part *Change) {
+	c.writes, c.paths = append(c.writes, part.writes...), append(c.paths, part.paths...)
+	c.denied, c.incomplete = c.denied || part.denied, c.incomplete || part.incomplete
+	if part.matches {
+		part.matches = false
+		g.visible--
+		g.match(c)
+	}
 }
 
 func (g *grouper) match(c *Change) {

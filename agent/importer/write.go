@@ -141,3 +141,17 @@ func (o *onlySame) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// Sum returns the SHA-256 of the content that a put would write.
+func (c Change) Sum() (sum []byte, err error) {
+	hash := sha256.New()
+	hash.Write(c.Put.GetValue())
+	if c.file != nil {
+		hash.Reset()
+		err = c.file.read(func(content io.Reader) error {
+			_, err := io.Copy(hash, content)
+			return err
+		})
+	}
+	return hash.Sum(nil), err
+}

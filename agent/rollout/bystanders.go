@@ -29,6 +29,14 @@ const longestWait = 10 * time.Minute
 // ErrUnconfirmed is returned when the values are stored, but a host outside the steps has refused them, or may not have them.
 var ErrUnconfirmed = errors.New("the change is stored, but not confirmed by all hosts outside the steps")
 
+// RefusedError is ErrUnconfirmed for a change that a host has refused.
+type RefusedError struct {
+	error
+	Write string // the version of the last write
+}
+
+func (e RefusedError) Unwrap() error { return e.error }
+
 // Without returns the hosts that were off at the end of the rollout, whose mirror was paused or stopped, or that may have got a later
 // write in its place, with the reason.
 func (d *Steps) Without() []string { return d.without }
@@ -64,7 +72,11 @@ func (d *Steps) awaitBystanders(ctx context.Context, s *Status) error {
 			return nil
 		}
 		if !r.mayChange || time.Until(end) <= askEvery || !pause.For(ctx, askEvery/4) {
-			return fmt.Errorf("%w: %s", ErrUnconfirmed, strings.Join(r.lacking, "; "))
+			err := fmt.Errorf("%w: %s", ErrUnconfirmed, strings.Join(r.lacking, "; "))
+			if r.refused {
+				return RefusedError{err, s.ended}
+			}
+			return err
 		}
 	}
 }
@@ -74,6 +86,7 @@ type outcome struct {
 	unseen    []string // waiting cannot show it: their mirror is paused or stopped, or they have a later write
 	lacking   []string // all others
 	mayChange bool     // one of lacking has not failed, so waiting longer may help
+	refused   bool     // one of them has failed
 }
 
 // waitFor waits for some hosts to load the last write.
@@ -101,6 +114,7 @@ func (d *Steps) waitFor(ctx context.Context, s *Status, ids []string, timeout ti
 		default:
 			out.lacking = append(out.lacking, h.GetName()+": "+cmp.Or(h.GetError(), h.GetWaiting(), "it is not done"))
 			out.mayChange = out.mayChange || !stored || h.GetError() == ""
+			out.refused = out.refused || (stored && h.GetError() != "")
 		}
 	}
 	return out, nil

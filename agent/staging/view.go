@@ -190,7 +190,7 @@ func (n *View) Get(path string, value bool) (crdtstore.Item, error) {
 		return n.value(path, s, value)
 	}
 	item, err := n.snapshot.Get(path, value)
-	item.Repeats = err == nil && n.repeats(path, item.Version)
+	item.Repeats = err == nil && (n.repeats(path, item.Version) || (value && n.replacesOther(&item)))
 	return item, err
 }
 

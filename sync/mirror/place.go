@@ -217,7 +217,8 @@ func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial boo
 		if err != nil {
 			return pl.todo.fail(i.Path, err)
 		}
-		got.seen = (f.Repeats || i.WasThere() || i.Base.OutlastsReload(f.Version)) && got.temp == ""
+		repeats := f.Repeats && got.base.Hash == i.Base.Hash // not if an edit has brought the content
+		got.seen = (repeats || i.WasThere() || i.Base.OutlastsReload(f.Version)) && got.temp == ""
 		files = append(files, got)
 		return nil
 	})

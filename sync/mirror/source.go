@@ -26,8 +26,8 @@ type File struct {
 	Recognised bool
 	// KeepsMode says that Mode is only a limit: a file that is there keeps its mode, less what Mode does not allow.
 	KeepsMode bool
-	// Repeats is set by Fetch for a version whose write ended a rollout. A file that has the content already is not changed by it,
-	// so no trigger runs.
+	// Repeats is set by Fetch for a version whose write ended a rollout, or that replaces other content, as an undo does. If the mirror has
+	// written that content already, the file is not changed by it, so no trigger runs.
 	Repeats bool
 	// Reload is set by Fetch for a version that replaces the file of an earlier one even if that has the same content, so that the check,
 	// the commands and the probe run.

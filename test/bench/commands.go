@@ -16,6 +16,7 @@ import (
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
+	"syncagent/agent/client"
 	"syncagent/internal/record"
 	"syncagent/test/process"
 )
@@ -42,6 +43,7 @@ var commandRatios = []ratio{
 	{"depth", "`ls --depth 1` in a full store", "an empty store", 1.2},
 	{"depth, Go", "the same list by the Go client", "an empty store", 1.2},
 	{"depth, HTTP", "the same list by HTTP with JSON", "an empty store", 1.2},
+	{"log", "`log -n 20` beside a million values and 100 heartbeats", "beside 1,000 values", 2},
 	{"services", "`services apply --dry-run` of 100 services on 1,000 hosts", "10 on 100", 12},
 }
 
@@ -53,7 +55,7 @@ func commandGoals() (all []goal) {
 }
 
 func commandStages() []stage {
-	return []stage{{[]job{{"commands", 3 * time.Minute, commandCosts}, {"commands, services", time.Minute, servicesCost}}, once}}
+	return []stage{{[]job{{"commands", 3 * time.Minute, commandCosts}, {"commands, services", time.Minute, servicesCost}, {"commands, log", 3 * time.Minute, logCost}}, once}}
 }
 
 // leastCPU returns the least CPU time of three runs of some work: in this process, in the commands that it runs, and in the agent.
@@ -195,5 +197,31 @@ func servicesCost(dir string, _ sizes, r results) error {
 	}
 	few := dryRun(10, scaled(100))
 	r["services"] = dryRun(100, scaled(1000)) / few
+	return nil
+}
+
+// logCost lists the same 20 changes on one agent, before and after it gets many values and heartbeats.
+func logCost(dir string, _ sizes, r results) error {
+	h := processes(1)[0]
+	log := func(values, heartbeats int) float64 {
+		input := filepath.Join(dir, "input.tar")
+		check(writeTar(input, values))
+		h.Must("import", input, "/k")
+		beat := func() {
+			for i := range heartbeats {
+				_, err := h.Client.Put(context.Background(), fmt.Sprint("/up/", i), []byte("up"), client.TTL(time.Hour))
+				check(err)
+			}
+		}
+		beat()
+		for i := range 20 {
+			h.Must("put", fmt.Sprint("/conf/", i), fmt.Sprint(values))
+			beat()
+		}
+		awaitQuiet(pidsOf(h))
+		return leastCPU(h, func() { h.Must("log", "-n", "20") })
+	}
+	few := log(1000, 0)
+	r["log"] = log(scaled(manyPaths), 100) / few
 	return nil
 }

@@ -55,6 +55,7 @@ func TestGit(t *testing.T) {
 	if after := r.run("admin", serials); after != before {
 		t.Errorf("an apply with nothing to do has changed\n%s\nto\n%s", before, after)
 	}
+	theNight(r)
 }
 
 // addStaging makes web4 a fleet of its own, as the guide does up to its services, and types the manual for two fleets.

@@ -59,7 +59,7 @@ syncagent acl show | sed '/^serial/a deploy /config rw' >policy.txt; syncagent a
 mkdir -p nginx/conf.d; echo 'server { listen 81; return 200 good; }' >nginx/conf.d/site.conf
 echo 'keeps the mirror from holding the removal of its last file' >nginx/README; syncagent put /config/nginx/README @nginx/README
 syncagent import nginx /config/nginx --key deploy.key --wait all`)
-	r.run("web1", services+"; rm /etc/syncagent/admin.key; date -u +%FT%T.%3NZ >good-at")
+	r.run("web1", services+"; rm /etc/syncagent/admin.key")
 	r.host("web1").login = "export SYNCAGENT_ADMIN_KEY=fleet/admin.key\n"
 	incidents, _ := runbooks(t)
 	r.readText(runbooksPage, incidents, []example{
@@ -69,8 +69,10 @@ syncagent import nginx /config/nginx --key deploy.key --wait all`)
 			then:   "web3: ! grep -rs misplaced /var/lib/syncagent*",
 		},
 
-		{begins: "syncagent history", on: "web1", before: "web1: " + writes("bad") + oldKey + loaded, then: serve(all, "bad")},
-		{begins: "syncagent restore", on: "web1", with: map[string]string{"10m": "$(cat good-at)"}, then: serve(all, "good")},
+		{
+			begins: "syncagent log", on: "web1", with: map[string]string{"ID": lastChange},
+			before: "web1: " + writes("bad") + oldKey + loaded + serve(all, "bad"), then: serve(all, "good"),
+		},
 
 		{
 			begins: "systemctl mask", on: "web2", with: map[string]string{"$EDITOR": "sed -i s/good/fixed/"},

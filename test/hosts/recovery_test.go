@@ -15,7 +15,10 @@ func TestRecovery(t *testing.T) {
 	confirmed := map[string]string{"--replace": "--replace -y"}
 	r.run("web1", "echo kept | syncagent put /config/a -; sleep 1; date -u +%FT%TZ >was; sleep 1; syncagent put /config/a mistake --wait all")
 	r.read("docs/recovery.md",
-		example{begins: "syncagent history /certs/web/tls.key", on: "web1", before: "web1: for value in old new; do syncagent put /certs/web/tls.key $value --wait all; done", with: map[string]string{"VERSION": "$(syncagent history /certs/web/tls.key -o json | grep -o '\"version\":\"[^\"]*' | tail -n 1 | cut -d '\"' -f 4)"}, then: "web2: syncagent get /certs/web/tls.key | grep old"},
+		example{
+			begins: "syncagent log /certs", on: "web1", with: map[string]string{"ID": lastChange},
+			before: "web1: for value in old new; do syncagent put /certs/web/tls.key $value --wait all; done", then: "web2: syncagent get /certs/web/tls.key | grep old",
+		},
 		example{begins: "web1$ syncagent restore", with: map[string]string{"10m": "$(cat was)"}, then: "web2: syncagent get /config/a | grep kept"},
 		example{begins: "web1$ syncagent ls --deleted", before: "web1: syncagent rm /config/a --wait all", then: "web2: syncagent get /config/a | grep kept"},
 		example{begins: "syncagent backup", on: "web1", with: map[string]string{"age1...": key.Recipient().String()}, before: "web1: syncagent put /certs/web/tls.key old --wait all"},

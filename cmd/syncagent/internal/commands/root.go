@@ -29,6 +29,8 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.Mv(env),
 		valuecmd.Diff(env),
 		valuecmd.Watch(env),
+		deploycmd.Log(env),
+		deploycmd.Undo(env),
 		valuecmd.History(env),
 		valuecmd.Restore(env),
 		erasecmd.Erase(env),

@@ -16,8 +16,8 @@ import (
 )
 
 // ofHosts are the commands that only the program for Linux has.
-var ofHosts = strings.Fields(`agent apply backup cert compact doctor init join leave mirror peers plan playground registrations reload
-	render restore-backup rollout save services status`)
+var ofHosts = strings.Fields(`agent apply backup cert compact doctor init join leave log mirror peers plan playground registrations reload
+	render restore-backup rollout save services status undo`)
 
 // Add builds the command tree of the client.
 func Add(env *cli.Env, root *cobra.Command) {

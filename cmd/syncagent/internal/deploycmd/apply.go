@@ -44,7 +44,7 @@ a new policy or services file needs the admin key. "syncagent plan --help" descr
 	signing.AddAdminKeyFlag(cmd, &o.AdminKey)
 	o.Loss.AddFlags(cmd)
 	cmd.Flags().Lookup("yes").Usage = "do not ask for confirmation, and import a directory that is empty or seems to be at the wrong depth"
-	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "deploy an older commit, and undo changes of the policy and the services that the files have not seen")
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "deploy an older commit or undone content, and undo changes of the policy and the services that the files have not seen")
 	cmd.Flags().BoolVar(&o.leaveBehind, "leave-behind", false, "leave deployed values in the store that FILE no longer selects")
 	cmd.Flags().StringVarP(&o.message, "message", "m", "", "record the run with `TEXT` in place of the commit's subject")
 	cmd.Flags().StringVar(&o.write.Wait, "wait", "all", "wait for `HOSTS`: all, or connected")
@@ -80,6 +80,7 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	format := env.Format
 	env.Format = "" // the steps print no results of their own
 	err = d.run(ctx)
+	d.forgetUndone(ctx)
 	env.Format = format
 	return d.report.end(ctx, env, err)
 }

@@ -6,5 +6,10 @@
 // Both also judge the run by the record of the one before (records.go, left.go), and apply stores its own (recordsteps.go, recorder.go).
 // The comparison of the values yields their changes, each with the version that it may replace. One step writes them, and the steps that
 // wait have none (values.go).
+//
+// It also has log and undo, which get their changes from package changelog. Both read one change in the same way (change.go). Undo
+// compares it with the later ones (undolater.go), runs the guards of restore and apply (undocheck.go), and takes the steps of apply with
+// the earlier states (undo.go, undovalues.go). It leaves a record (undorecord.go), by which apply refuses the undone content (undone.go).
+//
 // Apply blocks until the hosts have confirmed each step.
 package deploycmd

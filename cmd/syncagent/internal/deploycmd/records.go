@@ -33,6 +33,7 @@ type records struct {
 	denied  error               // why the caller cannot read the records
 	invalid error               // why entry is no record
 	left    leftBehind
+	undone  *apiv1.Entry // the list of undone deploys that checkUndone has seen; may be nil
 }
 
 // newRecords asks git about a deploy file.
@@ -194,7 +195,7 @@ func (c *comparison) checkRecord(ctx context.Context, env *cli.Env, overwrite, l
 	case len(r.left.paths) > 0 && !leaveBehind:
 		return c.leftError(ctx, env)
 	}
-	return nil
+	return c.checkUndone(ctx, env, overwrite)
 }
 
 // deployed describes the deployed commit for a message.

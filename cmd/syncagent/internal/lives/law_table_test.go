@@ -111,6 +111,9 @@ var table = []row{
 		effect: unchanged, atOnce: gives(secondRound["sec/b"])},
 	{of: "ls", line: "ls $P --values", promise: "it lists all that the host may read", atOnce: shows("")},
 	{of: "ls", line: "ls --count $P", promise: "it counts all that the host may read", atOnce: counts},
+	{of: "log", line: "log $P/sec/b -o json", promise: "it lists the newest write, or warns", atOnce: listsChange},
+	{of: "undo", line: "undo $CHANGE -y", promise: "all readers get the value before that change", before: putsChanged, prepared: changed,
+		effect: values{"sec/b": secondRound["sec/b"]}},
 	{of: "history", line: "history $P/sec/b -o json", promise: "it lists the newest version", atOnce: prints("$NEW")},
 	{of: "history", line: "history $P/ --all -o json", promise: "it lists every write that the history has", atOnce: listsWrites},
 	{of: "watch", line: "watch $P --values -o json", promise: "it prints all that the host may read", endless: true, atOnce: watches},
@@ -422,6 +425,13 @@ func listsWrites(tr *trial, r result) error {
 		return prints("$NEW")(tr, r)
 	}
 	return prints("$OLD", "$NEW")(tr, r)
+}
+
+func listsChange(tr *trial, r result) error {
+	if strings.Contains(r.stderr, "may be left out") {
+		return nil
+	}
+	return prints(strings.Split(tr.expand("$NEW"), "-")[1])(tr, r)
 }
 
 func checkTellsOfGaps(tr *trial, _ result) error {

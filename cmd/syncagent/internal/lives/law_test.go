@@ -171,6 +171,7 @@ func (tr *trial) variables() map[string]string {
 		all["SUBJECT"] = tr.subject.key
 	}
 	maps.Copy(all, tr.notes)
+	_, all["CHANGE"], _ = strings.Cut(all["VERSION"], "-")
 	return all
 }
 

@@ -50,6 +50,10 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, o ApplyOptions, nex
 	if err != nil {
 		return nil, err
 	}
+	return planFile(ctx, env, base, file, o)
+}
+
+func planFile(ctx context.Context, env *cli.Env, base *policy.Base, file policy.File, o ApplyOptions) (*Plan, error) {
 	c, err := base.Compare(ctx, file)
 	plan := &Plan{Outdated: c.Outdated, Drift: c.Drift, Stamp: c.Stamp, file: file, options: o, base: base.InForce(), compared: c}
 	if !c.Drift {

@@ -136,7 +136,11 @@ func takeSteps(ctx context.Context, env *cli.Env, d *rollout.Steps, s *rollout.S
 	case errors.Is(err, rollout.ErrUnconfirmed) && ctx.Err() != nil:
 		return api.Errorf("interrupted", "interrupted: the change is stored, and goes on to any host outside the steps").WithHint("%s", howFar)
 	case errors.Is(err, rollout.ErrUnconfirmed):
-		return api.Errorf(api.CodeReplicas, "%v", err).WithHint("the values stay; %s, and `syncagent status` on a host shows the cause", howFar)
+		undo := ""
+		if refused, is := errors.AsType[rollout.RefusedError](err); is {
+			undo = writer.UndoHint(env, refused.Write)
+		}
+		return api.Errorf(api.CodeReplicas, "%v", err).WithHint("%sthe values stay; %s, and `syncagent status` on a host shows the cause", undo, howFar)
 	case errors.Is(err, rollout.ErrTakenBack) && s.Begun == 0:
 		return api.Errorf("taken_back", "%w", err).WithHint("no host had it yet")
 	case errors.Is(err, rollout.ErrTakenBack):

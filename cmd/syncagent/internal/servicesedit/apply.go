@@ -30,6 +30,7 @@ type Options struct {
 	Overwrite      bool
 
 	planned *comparison // the check of a deploy, whose file is a repository's even if it is a copy or overwrites; nil outside of one
+	undo    *Undoing    // in place of the named file; may be nil
 }
 
 // AddFlags adds the flags that Apply and Edit share.
@@ -86,7 +87,7 @@ func cannotCompare(err error, dryRun bool) error {
 
 // prepare checks a file, and prints what it would change.
 func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*release, error) {
-	c, err := compare(ctx, env, name, env, !o.noAgentRule)
+	c, err := compare(ctx, env, name, o.undo, env, !o.noAgentRule)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +121,7 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	r := &release{groups: c.groups, rules: c.rules, templates: c.templates(), registrations: c.expectedRegistrations()}
 	r.Text = edition.Text{Network: c.policy.Network, Serial: serial, Body: c.written.text}
 	r.Edition, r.Applied = c.written.editionAs(serial, c.running.newest), edition.LastApplied(c.before.texts()...)
-	if o.planned != nil || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository
+	if (o.planned != nil && o.undo.isDeployed()) || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository
 		r.Applied = edition.StampOf(r.Network, c.written.whole, serial)
 	}
 	if c.isPublished() && !c.running.faulty {
@@ -142,8 +143,8 @@ type comparison struct {
 }
 
 // compare reads a file, and checks it against the policy of which next tells. See missingRules for agentRule.
-func compare(ctx context.Context, env *cli.Env, name string, next policyedit.Policies, agentRule bool) (*comparison, error) {
-	text, err := readText(env, name)
+func compare(ctx context.Context, env *cli.Env, name string, undo *Undoing, next policyedit.Policies, agentRule bool) (*comparison, error) {
+	text, err := undo.textOr(env, name)
 	if err != nil {
 		return nil, err
 	}

@@ -56,6 +56,7 @@ type Run struct {
 	Supplied  []string         // the prefixes that get their values first
 	Unseen    bool             // the caller may read the file in force only under the new policy
 	AgentRule bool             // the policy may get a rule by which the agent's host publishes the file
+	Undo      *Undoing         // in place of the named file; may be nil
 }
 
 // NewPlan compares a file with the one in force.
@@ -65,7 +66,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 	if err != nil && (!run.Unseen || api.CodeOf(err) != api.CodeDenied) {
 		return nil, cannotCompare(err, true)
 	}
-	c, err := compare(ctx, env, name, next, run.AgentRule)
+	c, err := compare(ctx, env, name, run.Undo, next, run.AgentRule)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 // DriftOf returns what a file would change in the newest published one, whether or not the hosts run that yet. A file that no longer fits
 // the policy has no changes.
 func DriftOf(ctx context.Context, env *cli.Env, name string) []Change {
-	c, err := compare(ctx, env, name, env, false)
+	c, err := compare(ctx, env, name, nil, env, false)
 	if err != nil {
 		return nil
 	}
@@ -278,6 +279,7 @@ func uses(d *services.Definition, prefix string) bool {
 // Publish publishes the file as Apply does, under the policy that is in force by then. Await follows.
 func (p *Plan) Publish(ctx context.Context, env *cli.Env, write writer.Options, adminKey string, overwrite bool) error {
 	o := Options{key: write.Key, wait: write.Wait, adminKey: adminKey, Overwrite: overwrite, noAgentRule: !p.run.AgentRule, planned: p.compared}
+	o.undo = p.run.Undo
 	sent, err := send(ctx, env, p.compared.name, o)
 	if err == nil {
 		p.sent = &sent

@@ -1,4 +1,4 @@
-package valuecmd
+package writer
 
 import (
 	"context"
@@ -7,32 +7,32 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
 )
 
-// sides finds the versions that a restore may write only with a flag, before it writes any: those that are private or have a key,
+// Sides finds the versions that a restore may write only with a flag, before it writes any: those that are private or have a key,
 // and whose paths are public.
-type sides struct {
-	writer  *writer.Writer
+type Sides struct {
+	writer  *Writer
 	modes   batch.Modes
 	waiting []*batch.ModeChange
 	flagged map[string]*batch.ModeChange // by path: the flag decides the mode
 	refusal error                        // with which a dry run ends
 }
 
-func newSides(w *writer.Writer, flags batch.ModeFlags) *sides {
-	return &sides{writer: w, modes: batch.Modes{ModeFlags: flags}, flagged: map[string]*batch.ModeChange{}}
+// NewSides returns the Sides of a restore with these flags.
+func (w *Writer) NewSides(flags batch.ModeFlags) *Sides {
+	return &Sides{writer: w, modes: batch.Modes{ModeFlags: flags}, flagged: map[string]*batch.ModeChange{}}
 }
 
-// add takes a version that is to be restored.
-func (s *sides) add(ctx context.Context, env *cli.Env, old *apiv1.Entry) (err error) {
+// Add takes a version that is to be restored.
+func (s *Sides) Add(ctx context.Context, env *cli.Env, old *apiv1.Entry) (err error) {
 	if old.GetDeleted() || old.GetDropped() {
 		return nil
 	}
 	source := filemode.Write{Origin: filemode.Stored, Mode: uint16(old.GetMode()), Narrow: true, Recognised: old.GetRecognised()}
 	if !source.Private() || s.modes.Keep {
-		source.Key, err = storedKey(ctx, env, old)
+		source.Key, err = StoredKey(ctx, env, old)
 	}
 	if err != nil || (!source.Private() && !source.Key) {
 		return err
@@ -44,7 +44,7 @@ func (s *sides) add(ctx context.Context, env *cli.Env, old *apiv1.Entry) (err er
 	return s.decide(ctx)
 }
 
-func (s *sides) decide(ctx context.Context) error {
+func (s *Sides) decide(ctx context.Context) error {
 	if err := s.writer.DecideModes(ctx, &s.modes, s.waiting...); err != nil {
 		return err
 	}
@@ -57,8 +57,8 @@ func (s *sides) decide(ctx context.Context) error {
 	return nil
 }
 
-// finish returns the refusal of the versions that were added. A dry run lists its changes first.
-func (s *sides) finish(ctx context.Context) error {
+// Finish returns the refusal of the versions that were added. A dry run lists its changes first.
+func (s *Sides) Finish(ctx context.Context) error {
 	if err := s.decide(ctx); err != nil {
 		return err
 	}
@@ -69,9 +69,15 @@ func (s *sides) finish(ctx context.Context) error {
 	return batch.Unchanged(s.modes.Refusal(""))
 }
 
-// put returns a put without a value, with the expiry of an earlier version, and with its mode unless a flag decides that.
-func (s *sides) put(old *apiv1.Entry) (put *apiv1.PutRequest, flagged bool) {
-	put = putLike(old.GetPath(), old)
+// Refusal returns the error with which a dry run ends, or nil.
+func (s *Sides) Refusal() error { return s.refusal }
+
+// Put returns a put without a value, with the expiry of an earlier version, and with its mode unless a flag decides that.
+func (s *Sides) Put(old *apiv1.Entry) (put *apiv1.PutRequest, flagged bool) {
+	put = &apiv1.PutRequest{Path: old.GetPath()}
+	if old.GetExpires() != nil {
+		put.Expiry = &apiv1.PutRequest_Expires{Expires: old.GetExpires()}
+	}
 	if c := s.flagged[old.GetPath()]; c != nil {
 		c.Apply(put)
 		return put, true
@@ -80,8 +86,8 @@ func (s *sides) put(old *apiv1.Entry) (put *apiv1.PutRequest, flagged bool) {
 	return put, false
 }
 
-// storedKey reports whether a version has a private key. It downloads one whose entry lacks the value.
-func storedKey(ctx context.Context, env *cli.Env, e *apiv1.Entry) (found bool, err error) {
+// StoredKey reports whether a version has a private key. It downloads one whose entry lacks the value.
+func StoredKey(ctx context.Context, env *cli.Env, e *apiv1.Entry) (found bool, err error) {
 	if e.Value != nil || e.GetSize() == 0 {
 		return filemode.HasKey(e.GetValue()), nil
 	}

@@ -1,0 +1,61 @@
+package writer
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
+	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/text/shell"
+)
+
+// maxUndos limits the commands in one hint.
+const maxUndos = 10
+
+// undoHint returns lines with the commands that take back what hosts have refused: the command's own writes, or else the changes that it
+// has found in place. It is the first hint, because the repair of one path would release the rest of a bad write.
+func (w *Writer) undoHint(ctx context.Context, own bool) string {
+	var writes []string
+	if own {
+		writes = slices.Sorted(maps.Keys(w.own.writes))
+		slices.Reverse(writes)
+	}
+	var ids []string
+	request := &apiv1.ChangesRequest{Prefix: w.scope, Results: len(writes) == 0}
+	short, cancel := w.env.WithShortTimeout(ctx)
+	defer cancel()
+	_ = cli.Receive(short, w.env, w.env.Agent().Changes.Log, request, func(r *apiv1.ChangesResponse) error { // the writes have IDs of their own
+		c, before := r.GetChange(), len(writes)
+		writes = slices.DeleteFunc(writes, func(write string) bool { return slices.Contains(c.GetWrites(), write) })
+		if len(writes) < before || len(c.GetResult().GetRefusedBy()) > 0 {
+			ids = append(ids, c.GetId())
+		}
+		return nil
+	})
+	for _, write := range writes {
+		ids = append(ids, idOf(write))
+	}
+	quotedFlags, hint := w.flags().Agent+w.keyFlag, ""
+	for _, id := range ids[:min(len(ids), maxUndos)] {
+		hint += undoLine(id, quotedFlags)
+	}
+	if len(ids) == 0 || len(ids) > maxUndos {
+		hint += "`syncagent log` lists the changes, and `syncagent undo ID` takes one back\n"
+	}
+	return hint
+}
+
+// UndoHint returns a line with the command that takes back one write, which is given by its version.
+func UndoHint(env *cli.Env, write string) string { return undoLine(idOf(write), agentFlags(env)) }
+
+func undoLine(id, quotedFlags string) string {
+	return "to take the change back: syncagent undo " + shell.Quote(api.ChangeID(id)) + quotedFlags + "\n"
+}
+
+func idOf(write string) string {
+	_, id, _ := strings.Cut(write, "-")
+	return id
+}
