@@ -210,7 +210,7 @@ var table = []row{
 	{of: "cert client", line: "cert client app --dir $D", promise: "the files have a new certificate", before: runs("cert ca --dir $D"),
 		atOnce: all(makes("app.crt", "app.key"), onlyOnce)},
 	{of: "config check", line: "config check --config $D/wrong.yaml", promise: "the file has no error", before: writes("wrong.yaml", "no_such_key: x"), refused: true},
-	{of: "config client", line: "config client $D/client.yaml --server http://agent", promise: "the file describes the fleet", atOnce: makes("client.yaml")},
+	{of: "config client", line: "config client $D/client.yaml", promise: "the file names servers, which a socket is not", refused: true},
 	{of: "config prepare", line: "config prepare --config $D/bare.yaml", promise: "the host has a network or an identity", before: writes("bare.yaml", "name: x"), refused: true},
 	{of: "config prepare", line: "config prepare --config $D/fleet/syncagent.yaml", promise: "an invited host has an identity, and keeps an earlier one",
 		before: runs(initsFleet), atOnce: makesOnce("fleet/identity.key")},
