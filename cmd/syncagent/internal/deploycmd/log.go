@@ -121,13 +121,15 @@ func printChanges(env *cli.Env, changes []*apiv1.LoggedChange) {
 // maxMessage is the number of characters of a message in the table.
 const maxMessage = 60
 
+var withoutBreaks = strings.NewReplacer("\r\n", " ", "\n", " ", "\t", " ")
+
 // messageOf returns the commit of a change, and the beginning of its message in one line.
 func messageOf(c *apiv1.LoggedChange) string {
 	commit := api.ChangeID(c.GetCommit())
 	if c.GetEdited() {
 		commit += "+edits"
 	}
-	message := []rune(strings.Join(strings.Fields(c.GetMessage()), " "))
+	message := []rune(withoutBreaks.Replace(c.GetMessage()))
 	if len(message) > maxMessage {
 		message = append(message[:maxMessage-1], '…')
 	}

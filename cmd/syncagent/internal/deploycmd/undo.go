@@ -57,7 +57,7 @@ exit with 6. Services and policy need the admin key.`,
 type undo struct {
 	options     undoOptions
 	env         *cli.Env
-	once        *cli.Env // for the policy, whose guards run before the question and again when it is signed
+	once        *cli.Env // for the policy and the services, whose guards run before the question and again when they are signed
 	quotedFlags string   // lead a suggested write to the same fleet
 	change      *change
 	later       *later
@@ -97,6 +97,7 @@ func runUndo(ctx context.Context, env *cli.Env, args []string, o undoOptions) er
 	}
 	if env.Timeout > 0 {
 		env.Deadline = time.Now().Add(env.Timeout)
+		u.once.Deadline = env.Deadline
 	}
 	format := env.Format
 	env.Format = "" // the steps print no results of their own
@@ -199,7 +200,7 @@ func (u *undo) signPolicy(ctx context.Context, sign func(context.Context, *cli.E
 // publishServices publishes the file once the hosts have the values that its trial needs. If more follows, it waits until they run it.
 func (u *undo) publishServices(ctx context.Context, moreFollows bool) error {
 	u.letHostsTakeValues(ctx)
-	if err := u.services.Publish(ctx, u.env, u.options.write, u.options.AdminKey, true); err != nil {
+	if err := u.services.Publish(ctx, u.once, u.options.write, u.options.AdminKey, true); err != nil {
 		return err
 	}
 	version, paths := u.services.Sent()

@@ -226,7 +226,7 @@ func (u *undo) planTexts(ctx context.Context, inForce *[32]byte, text *servicese
 	if err == nil && text != nil {
 		run := servicesedit.Run{Policy: u.policy, Supplied: u.values.paths(), Undo: text}
 		run.AgentRule = u.policy == nil && !u.env.IsRemote() && o.write.Key == ""
-		u.services, err = servicesedit.NewPlan(ctx, u.env, "the services file without that change", run)
+		u.services, err = servicesedit.NewPlan(ctx, u.once, "the services file without that change", run)
 	}
 	switch code := api.CodeOf(err); {
 	case code == api.CodeBadPolicy || code == api.CodeBadConfig:

@@ -1,6 +1,7 @@
 package servicesedit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -149,7 +150,10 @@ func TakeBack(now *services.Signed, before, after []byte, deployed bool) (*Undoi
 		_, invalid := services.Parse("", text)
 		return invalid == nil && maps.Equal(Places(text), want)
 	}
-	text := mergeLines(after, before, present)
+	text := present // an earlier undo may have done the work
+	if bytes.Equal(present, after) || !fits(text) {
+		text = mergeLines(after, before, present)
+	}
 	if !fits(text) {
 		text = rebuild(present, before, goesBack)
 	}

@@ -19,6 +19,7 @@ func TestTakeBackKeepsLaterServices(t *testing.T) {
 		"nothing later":     {head + one, head + one + hold, head + one + hold, head + one},
 		"a later neighbour": {head + one, head + one + hold, head + one + hold + two, head + one + two},
 		"a removed service": {head + one + two, head + two, head + two + three, head + one + two + three},
+		"back already":      {head + one, head + one + hold, head + one + two, head + one + two},
 		"the first file":    {NoServices, head + two, head + two + three, head + three},
 		"all in one line": {
 			`{"@web": {mirrors: [{name: one, prefix: /one, dir: /srv/one, file_mode: 0640, on_change: [a, "b, c"]}]}}`,
