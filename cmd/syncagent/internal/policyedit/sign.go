@@ -89,7 +89,7 @@ func (r run) applyAs(ctx context.Context, env *cli.Env, admin *signing.Admin, ed
 
 // conclude reports on a change that is in force on the agent, and returns why it is not complete.
 func (r run) conclude(ctx context.Context, env *cli.Env, base *policy.Base, out outcome) error {
-	change := reach{signed: out.signed, onlyAdds: r.onlyAdds}
+	change := reach{signed: out.signed, onlyAdds: r.onlyAdds || base.InForce() == nil} // without a policy, nobody had a right
 	if out.signed != nil && !r.resigns {
 		change.before = base.InForce()
 	}
