@@ -57,7 +57,7 @@ func (env *Env) Dial() (*client.Client, error) {
 	if env.Program.Transport != nil {
 		h.Transport = env.Program.Transport
 	}
-	h.Transport = namingFleet{h.Transport, env.fleet.namedBy, env.hintWrongNetwork()}
+	h.Transport = namingFleet{h.Transport, env.fleet.namedBy, env.hintWrongNetwork(), env.fleet.refused}
 	h.Transport = startable{h.Transport, env.startCommand}
 	if env.Timeout > 0 {
 		h.Transport = idleTimeout{h.Transport, env.Timeout}

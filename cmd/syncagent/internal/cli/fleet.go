@@ -30,6 +30,8 @@ type fleet struct {
 	network string // empty: any
 	namedBy string // the file that has it
 
+	refused chan error // has the first error about an agent of another network, for WhileOnNetwork
+
 	isClient bool             // --config names a client file
 	client   *clientfile.File // that file, if it is valid
 
@@ -40,6 +42,7 @@ type fleet struct {
 
 // readFleet looks at the file that --config or its variable names.
 func (env *Env) readFleet(cmd *cobra.Command) {
+	env.fleet.refused = make(chan error, 1)
 	name, byVariable := env.ConfigFile, !env.GivenGlobal("config")
 	if byVariable && cmd.Annotations[anyFleetKey] == "" {
 		name = os.Getenv(configVariable)
@@ -103,11 +106,13 @@ func (env *Env) useClientFile() {
 	if f.CA != "" && !env.GivenGlobal("ca") {
 		env.Server.CA = f.CA
 	}
-	if f.KeyFile == "" || env.GivenGlobal("key-file") { // a certificate belongs to its key
-		return
+	ownKey := f.KeyFile != "" && !env.GivenGlobal("key-file")
+	if ownKey {
+		env.Server.Key = f.KeyFile
 	}
-	env.Server.Key = f.KeyFile
-	if !env.GivenGlobal("cert") {
+	// A certificate belongs to the key beside it. In a file without a key, it belongs to the one that the user names.
+	ownCert := ownKey || (f.KeyFile == "" && f.Cert != "")
+	if ownCert && !env.GivenGlobal("cert") {
 		env.Server.Cert = f.Cert
 	}
 }
@@ -160,11 +165,22 @@ func (env *Env) RequireNetwork(network, namedBy string) error {
 	return nil
 }
 
+// CheckNetworkOf fails if the configuration of a host has another network than the one that the command names. It is for work that is
+// left to the agent of that configuration.
+func (env *Env) CheckNetworkOf(file string) error {
+	text, _ := readRegular(file) // no agent starts without it
+	network, _, _ := clientfile.Peek(text)
+	if f := env.fleet; network != "" && f.network != "" && network != f.network {
+		return api.Errorf(api.CodeWrongNetwork, "%s is for network %s, but the agent of %s belongs to network %s", f.namedBy, f.network, file, network)
+	}
+	return nil
+}
+
 // networkWait limits CheckNetwork. It lets the client pass one agent that does not answer.
 const networkWait = 7 * time.Second
 
 // CheckNetwork fails if the agent belongs to another network than the one that the command names. It is for commands that would
-// otherwise retry for ever, so it ignores an agent that does not answer.
+// otherwise make files first. They wait for their agent, so it ignores one that does not answer.
 func (env *Env) CheckNetwork(ctx context.Context, agent *client.Client) error {
 	if env.fleet.network == "" {
 		return nil
@@ -174,6 +190,25 @@ func (env *Env) CheckNetwork(ctx context.Context, agent *client.Client) error {
 		return err
 	}
 	return nil
+}
+
+// WhileOnNetwork runs work that retries after every error. It ends that work and fails once an agent turns out to belong to another
+// network than the one that the command names.
+func (env *Env) WhileOnNetwork(ctx context.Context, work func(context.Context) error) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	go func() {
+		select {
+		case err := <-env.fleet.refused:
+			stop(err)
+		case <-ctx.Done():
+		}
+	}()
+	err := work(ctx)
+	if cause := context.Cause(ctx); api.CodeOf(cause) == api.CodeWrongNetwork {
+		return cause
+	}
+	return err
 }
 
 // hintWrongNetwork says what has chosen the agent.
@@ -202,6 +237,7 @@ func (env *Env) hintWrongNetwork() string {
 type namingFleet struct {
 	http.RoundTripper
 	namedBy, hint string
+	refused       chan<- error // gets those errors while it has room
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -210,6 +246,10 @@ func (t namingFleet) RoundTrip(r *http.Request) (*http.Response, error) {
 	if e, ok := errors.AsType[*client.NetworkError](err); ok {
 		err = api.Errorf(api.CodeWrongNetwork, "%s is for network %s, but the agent at %s belongs to network %s", t.namedBy, e.Want, e.Address, e.Found).
 			WithHint("%s", t.hint)
+		select {
+		case t.refused <- err:
+		default:
+		}
 	}
 	return answer, err
 }

@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/backup"
 	"syncagent/agent/config"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/clientfile"
 )
 
 // listBackup returns a lister of a backup, which sets rest, and a function that removes its temporary files. It fails at once if the
@@ -21,11 +22,15 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 	if err != nil {
 		return nil, nil, err
 	}
+	client, err := env.ClientFile()
+	if err != nil {
+		return nil, nil, err
+	}
 	b, err := openBackup(env, o.backup, o.identity)
 	if err != nil {
 		return nil, nil, err
 	}
-	err = checkOrigin(env, cfg, b, o.foreign)
+	err = checkOrigin(env, cfg, client, b, o.foreign)
 	if err == nil && !o.partial {
 		err = checkCovered(b, prefix, o.covers)
 	}
@@ -55,21 +60,26 @@ func listBackup(env *cli.Env, o exportOptions, prefix string, rest *unlisted) (l
 	}, b.Close, nil
 }
 
-// checkOrigin refuses a backup that no admin of this host has signed, unless that is accepted. A host without a network cannot tell.
-func checkOrigin(env *cli.Env, cfg config.Config, b *backup.Backup, accepted bool) error {
+// checkOrigin refuses a backup that no admin of this host has signed, unless that is accepted. A host without a network cannot tell,
+// and a client file, which may be nil, tells only the network.
+func checkOrigin(env *cli.Env, cfg config.Config, client *clientfile.File, b *backup.Backup, accepted bool) error {
 	const (
 		unsigned = "no admin key that this host trusts has signed the backup's policy, so anybody could have made the file"
 		accept   = "--foreign exports it all the same; check the values before you import them"
 	)
+	network, file := cfg.Network, cfg.File
+	if client != nil {
+		network, file = client.Network, env.ConfigFile
+	}
 	switch {
 	case accepted, b.TrustedBy(cfg):
 		return nil
+	case network != "" && network != b.Head.Network:
+		return api.Errorf(api.CodeWrongNetwork, "the backup is of network %s, %s of %s", b.Head.Network, file, network).WithHint(accept)
 	case cfg.Network == "":
 		env.Warn(unsigned)
 		env.Hint("check the values before you import them")
 		return nil
-	case cfg.Network != b.Head.Network:
-		return api.Errorf(api.CodeWrongNetwork, "the backup is of network %s, %s of %s", b.Head.Network, cfg.File, cfg.Network).WithHint(accept)
 	}
 	return api.Errorf(api.CodeBadPolicy, unsigned).WithHint("it may be older than this host's admin key: " + accept)
 }

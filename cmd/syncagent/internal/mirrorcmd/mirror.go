@@ -142,7 +142,7 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 		mirrors.ForPublishing(client)
 	}
 	if f.follows() {
-		return followPrefix(ctx, env, client, prefix, dir, f, nil)
+		return env.WhileOnNetwork(ctx, func(ctx context.Context) error { return followPrefix(ctx, env, client, prefix, dir, f, nil) })
 	}
 	if f.service != "" {
 		return startMirrorService(ctx, env, client, prefix, dir, f)

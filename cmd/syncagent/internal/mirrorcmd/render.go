@@ -221,7 +221,7 @@ func render(ctx context.Context, env *cli.Env, from, file string, f renderOption
 		return cli.ReadFailure("file", file, err)
 	}
 	if f.follow && f.service == "" {
-		return followTemplate(ctx, env, from, file, f, nil)
+		return env.WhileOnNetwork(ctx, func(ctx context.Context) error { return followTemplate(ctx, env, from, file, f, nil) })
 	}
 	if isSpecial(file) && !f.dryRun {
 		return renderInto(ctx, env, from, file, f)

@@ -30,6 +30,9 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 	if env.Server.Address != "" {
 		return cli.Usagef("--service and --server exclude each other: a service uses the agent of its host")
 	}
+	if err := env.CheckNetworkOf(systemd.Agent.Config); err != nil {
+		return api.ErrorOf(err).WithHint("a service uses the agent of its host: leave out --service, or run this on a host of that network")
+	}
 	if err := s.CheckReadsYAML(cmd.Context()); err != nil {
 		return err
 	}
@@ -66,6 +69,9 @@ func startService(env *cli.Env, f fileFlags, flags spec.Entry, host *hostName, f
 		return err
 	}
 	status, away := cli.Ask(cmd.Context(), env, env.Agent().Agent.Status, &apiv1.StatusRequest{})
+	if api.CodeOf(away) == api.CodeWrongNetwork {
+		return away
+	}
 	if !exists || target.grows {
 		if err := target.check(cmd.Context(), env, &s, host, status.GetMirrors()); err != nil {
 			return err

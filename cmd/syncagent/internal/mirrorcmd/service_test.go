@@ -17,10 +17,12 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/api/v1/apiv1connect"
 	"syncagent/agent/config"
 	"syncagent/agent/services/unit"
+	"syncagent/agent/systemd"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/clitest"
 	"syncagent/internal/record"
@@ -168,6 +170,46 @@ func TestServiceCanBeChangedButNotDoubled(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(unit.Files, "services/mirror-first.yaml"))
 	if err != nil || !strings.Contains(string(text), "600") || len(safepath.Existing(filepath.Join(unit.Files, "services/mirror-second.yaml"))) > 0 {
 		t.Errorf("want only the first service, with its new mode: %s, %v", text, err)
+	}
+}
+
+// A service uses the agent of the system, whatever agent has answered the command that makes it.
+func TestServiceStaysOnTheNamedNetwork(t *testing.T) {
+	ours, other := record.NetworkID{1}.String(), record.NetworkID{2}.String()
+	for _, tc := range []struct {
+		name, system, agent string
+		code                int
+	}{
+		{"one network", ours, ours, cli.ExitOK},
+		{"another system", other, ours, cli.ExitError},
+		{"another agent", ours, other, cli.ExitError},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			fakeSystemd(t)
+			dir, old := t.TempDir(), systemd.Agent
+			t.Cleanup(func() { systemd.Agent = old })
+			systemd.Agent.Config = filepath.Join(t.TempDir(), "system.yaml")
+			named := filepath.Join(t.TempDir(), "named.yaml")
+			err := errors.Join(os.WriteFile(systemd.Agent.Config, []byte("network: "+tc.system), 0o600), os.WriteFile(named, []byte("network: "+ours), 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
+			mux := http.NewServeMux()
+			mux.Handle(apiv1connect.NewKVHandler(oneValue()))
+			mux.Handle(apiv1connect.NewAgentHandler(mirroringAgent{dir: dir}))
+			socket := testkit.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set(api.NetworkHeader, tc.agent)
+				mux.ServeHTTP(w, r)
+			}))
+			var stderr strings.Builder
+			args := []string{"mirror", "/a", dir, "--service", "first", "--config", named, "--socket", socket}
+			code := mirrorProgram.Run(t.Context(), args, strings.NewReader(""), io.Discard, &stderr)
+			made, _ := unit.ReadAll()
+			refused := len(made) == 0 && strings.Contains(stderr.String(), ours) && strings.Contains(stderr.String(), other)
+			if code != tc.code || refused != (tc.code != cli.ExitOK) {
+				t.Errorf("exit code %d, %d services: %s", code, len(made), &stderr)
+			}
+		})
 	}
 }
 

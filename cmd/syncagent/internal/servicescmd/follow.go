@@ -44,5 +44,6 @@ func runFollow(ctx context.Context, env *cli.Env, _ []string, o followOptions) e
 		return err
 	}
 	defer client.Close()
-	return services.Follow(ctx, env.Services(), client, log)
+	// If the host has joined another network since, systemd starts this command again, and it reads the new configuration.
+	return env.WhileOnNetwork(ctx, func(ctx context.Context) error { return services.Follow(ctx, env.Services(), client, log) })
 }

@@ -28,6 +28,9 @@ func FindNetwork(ctx context.Context, env *cli.Env) (*Network, error) {
 		return nil, noConfig
 	}
 	n := askAgent(ctx, env)
+	if api.CodeOf(n.noAgent) == api.CodeWrongNetwork { // even for commands that work without an agent
+		return nil, n.noAgent
+	}
 	if noConfig != nil || optional && n.noAgent == nil && n.ID.String() != cfg.Network {
 		return n, n.noAgent
 	}
