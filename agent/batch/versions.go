@@ -26,7 +26,7 @@ var errPresent = errors.New("one version is enough") // ends a list
 func FindVersion(ctx context.Context, agent *client.Client, prefix string, selects func(path string) bool) (Presence, error) {
 	found := Never
 	judge := func(gaps *apiv1.Gaps) error {
-		if api.HiddenError(prefix, gaps) != nil || gaps.GetNotArrived() > 0 {
+		if api.HiddenError(prefix, gaps) != nil || gaps.GetNotArrived()+gaps.GetLost() > 0 {
 			found = Unknown
 		}
 		return nil

@@ -39,6 +39,9 @@ func (i *Importer) checkAhead(ctx context.Context, in Input) (err error) {
 	case i.stream && !i.DryRun:
 		err = in.Check(func(*convert.Value) error { return ctx.Err() })
 	}
+	if err == nil && i.stream && i.DryRun && i.Mode == nil {
+		err = i.findLargeKeys(ctx, in)
+	}
 	if err == nil && i.checksModes() && !i.stream {
 		err = i.lookAhead(ctx, in.Check)(func(*convert.Value) error { return ctx.Err() })
 	}

@@ -179,8 +179,8 @@ func (i *Importer) Copy(ctx context.Context, in Input) error {
 
 // CheckIncluded follows Copy. It fails if the patterns of Include match neither a file nor a path that has a version: they are probably
 // mistyped. A deleted path counts, so that an import with --delete can be repeated.
-func (i *Importer) CheckIncluded(ctx context.Context) error {
-	if len(i.Include) == 0 || i.included || i.report != (Report{}) {
+func (i *Importer) CheckIncluded(ctx context.Context, in Input) error {
+	if len(i.Include) == 0 || i.included || i.report != (Report{}) || i.includesExcluded(in) {
 		return nil
 	}
 	found, err := batch.FindVersion(ctx, i.Agent, i.prefix, Selection{i.prefix, i.includes}.covers)
@@ -193,6 +193,20 @@ func (i *Importer) CheckIncluded(ctx context.Context) error {
 	}
 	return api.Errorf(api.CodeNotFound, "--include matches no file, and no value below %s; nothing was changed", i.prefix).
 		WithHint("check the patterns, which are relative to the input: %s", strings.Join(i.Include, " "))
+}
+
+// includesExcluded reports whether Include matches a file of a directory. Copy does not see those that Exclude matches too.
+func (i *Importer) includesExcluded(in Input) bool {
+	if i.stream || len(i.Exclude) == 0 {
+		return false
+	}
+	err := in.Within(i.includes).Names(func(v *convert.Value) error {
+		if i.includes.Takes(v.Name) {
+			return errEnough
+		}
+		return nil
+	})
+	return errors.Is(err, errEnough)
 }
 
 // take imports one value.

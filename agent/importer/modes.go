@@ -155,7 +155,17 @@ func (i *Importer) lookAhead(ctx context.Context, read reader) reader {
 	}
 }
 
-// readAhead reads a value for lookAhead. The import itself reports an error.
+// findLargeKeys searches the large values of a stream in advance, as lookAhead does. A dry run needs the result before it reads them.
+func (i *Importer) findLargeKeys(ctx context.Context, in Input) error {
+	return in.Check(func(v *convert.Value) error {
+		if v.LeftOut == nil {
+			i.readAhead(record.Join(i.prefix, strings.TrimPrefix(v.Name, "/")), v)
+		}
+		return ctx.Err()
+	})
+}
+
+// readAhead reads a value in advance. The import itself reports an error.
 func (i *Importer) readAhead(path string, v *convert.Value) incoming {
 	if v.Content == nil { // a hard link has none
 		return incoming{Value: v}

@@ -133,7 +133,7 @@ func runImport(ctx context.Context, env *cli.Env, args []string, o importOptions
 	defer i.Close()
 	copied := i.Copy(ctx, in)
 	if copied == nil && !o.watch { // with --watch, the files may come later
-		copied = i.CheckIncluded(ctx)
+		copied = i.CheckIncluded(ctx, in)
 	}
 	if errors.Is(copied, convert.ErrInput) {
 		copied = cmp.Or(ctx.Err(), error(badImport(api.ErrorOf(copied), source, prefix, o.format))) // an input that was interrupted is not invalid
