@@ -57,9 +57,9 @@ func TestLockedFileHoldsBackItsWrite(t *testing.T) {
 			unlock := b.chattr(c.locked, c.flag)
 			b.src.write(put("/p/crt", "2"), c.change)
 			b.src.write(put("/p/other", "1"))
-			eventually(t, "the other write", func() bool {
-				_, err := os.Stat(b.path("other"))
-				return err == nil && m.Status().State == StateIncomplete
+			eventually(t, "the other write", func() bool { // its file is there earlier, but a stop during its check takes it back
+				st := m.Status()
+				return st.Files == len(want)+1 && st.State == StateIncomplete
 			})
 			stop()
 			want["other"] = "1"
