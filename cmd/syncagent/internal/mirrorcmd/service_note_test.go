@@ -173,6 +173,7 @@ func TestServiceWaitsAsLongAsItsCommandsMayTake(t *testing.T) {
 func TestServiceWithoutItsAgentFailsForWhatIsKnown(t *testing.T) {
 	for args, want := range map[string]int{
 		"mirror /a DIR/new/below":                     0,
+		"mirror /a/waits.tmpl DIR/waits.tmpl":         0,
 		"mirror /a /proc/new":                         8,
 		"mirror /a /proc/{self}":                      0,
 		"mirror /a DIR/new --state-dir /proc/new":     8,
