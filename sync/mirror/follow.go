@@ -117,7 +117,8 @@ func (m *Mirror) session(ctx context.Context, j *journal.Journal) (synced bool, 
 	if s.rootless {
 		return true, s.awaitValue(ctx, box, ended)
 	}
-	return s.follow(ctx, box, ended)
+	synced, err = s.follow(ctx, box, ended)
+	return synced, errors.Join(err, s.runPostponed(ctx))
 }
 
 // follow passes over what is dirty, then waits for more, until the watch ends or a pass fails.

@@ -1,9 +1,11 @@
 package mirror
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/step"
 )
@@ -13,9 +15,11 @@ import (
 // it has loaded. The commands of the next step then stand in for them.
 //
 // While that step waits for its turn, the lookout watches the application. The old files are loaded after all if:
-//   - the application does not come up within the timeout;
+//   - the probe fails after the time to come up, as in the trial;
 //   - the next change is refused or stopped, or takes back a value of the overtaken one;
 //   - maxPostponed has passed, or the session ends.
+//
+// Nothing is postponed if the check fails with the old files. It may ask the application, and would refuse the repair for what that has loaded.
 //
 // The journal has these runs as due all along, so a crash loses none.
 
@@ -40,19 +44,25 @@ func (p *postponement) timeIsUp() <-chan time.Time {
 }
 
 // yield takes a change back whose probe was overtaken. Nothing is refused. The probe had begun at a time.
-func (rb *rollback) yield(trial []journal.Undo, began time.Time) error {
+func (rb *rollback) yield(ctx context.Context, trial []journal.Undo, began time.Time) error {
 	rb.loader.filesChanged()
 	rb.todo.outdate(1)
 	rb.prober.gaveWay()
 	if err := rb.j.Append(rb.goesBack(trial)); err != nil {
 		return err
 	}
-	if rb.arrivals.box != nil { // after a crash, it is not known which values the change had
-		rb.lookout.postpone(undoPaths(trial), began)
+	if err := rb.restorer.takeBack(trial); err != nil {
+		return err
 	}
-	err := rb.restorer.takeBack(trial)
+	paths := undoPaths(trial)
+	crashed := rb.arrivals.box == nil // then it is not known which values the change had
+	if crashed || (len(rb.o.Check) > 0 && rb.commands.checkLive(ctx, paths).Err != nil) {
+		return ctx.Err()
+	}
 	rb.postponed.overtaken, rb.postponed.until = rb.stepper.Overtaken(), time.Now().Add(maxPostponed)
-	return err
+	rb.lookout.postpone(paths, began)
+	rb.holdCommands()
+	return nil
 }
 
 // reviewPostponement is called at the end of a pass, before the runs that are owed.
@@ -68,6 +78,19 @@ func (s *session) reviewPostponement() {
 	}
 }
 
+// runPostponed is called at the end of a session. The next one needs the source, which may be away for long.
+func (s *session) runPostponed(ctx context.Context) error {
+	if !s.postponed.isOn() {
+		return nil
+	}
+	s.lookout.endPostponement()
+	s.holdCommands()
+	if isIntact := s.dir.root.Check() == nil; isIntact && ctx.Err() == nil {
+		return s.loader.runOwed(ctx)
+	}
+	return nil
+}
+
 // postpone begins a postponement, during a pause. The application has been coming up since a time.
 func (l *lookout) postpone(paths []string, since time.Time) {
 	l.change(func() {
@@ -76,6 +99,17 @@ func (l *lookout) postpone(paths []string, since time.Time) {
 		l.failsSince, l.failedLast = since, since
 	})
 	l.forced(paths)
+}
+
+// awaitRunningTriggers waits for those that had started before a postponement. The time to come up begins at their end.
+func (l *lookout) awaitRunningTriggers(ctx context.Context, between time.Duration) {
+	for l.o.Triggers.IsRunning() && pause.For(ctx, between) {
+		l.change(func() {
+			if ctx.Err() == nil {
+				l.failsSince = time.Now()
+			}
+		})
+	}
 }
 
 // endPostponement ends it, if there is one, and begins a pause. What the probe has found says nothing about the files that are loaded

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -174,17 +175,19 @@ func (l *lookout) setDue(due bool) {
 
 // report posts the result of a run. It needs the lock.
 func (l *lookout) report(failure error) {
-	l.failedLast = time.Now()
-	if failure == nil {
-		l.failsSince, l.failedLast = time.Time{}, time.Time{}
-	} else if l.failsSince.IsZero() {
-		l.failsSince = l.failedLast
-	}
-	if failure != nil && l.postponed.isOn() { // the application has until the timeout, and then gets the old files
+	switch postponed := l.postponed.isOn(); {
+	case postponed && failure != nil: // after the timeout, one failure has the old files loaded
+		l.failedLast = time.Now()
 		if l.isPastTimeout() {
 			l.retry()
 		}
 		return
+	case postponed: // a success does not extend the time to come up
+	case failure == nil:
+		l.failsSince, l.failedLast = time.Time{}, time.Time{}
+	default:
+		l.failedLast = time.Now()
+		l.failsSince = cmp.Or(l.failsSince, l.failedLast)
 	}
 	l.board.set(func(s *Status) {
 		switch {
@@ -235,7 +238,10 @@ func (l *lookout) probe(ctx context.Context) {
 	hold := min(l.o.Hold, DefaultHold) // a longer one is meant for waves
 	between := min(hold/4, time.Second)
 	loads := func(t trigger.Status) bool { return t.Pending && (t.LastError == "" || l.o.MayRun != nil) }
-	postponed := l.postponed.isOn() // then it continues the probe of a trial, and waits for no trigger
+	postponed := l.postponed.isOn() // then it continues the probe of a trial, and no further trigger starts
+	if postponed {
+		l.awaitRunningTriggers(ctx, between)
+	}
 	for ctx.Err() == nil && !postponed && (l.o.Triggers.MayRecover() || slices.ContainsFunc(l.o.Triggers.Status(), loads)) {
 		pause.For(ctx, between)
 	}
@@ -257,7 +263,9 @@ func (l *lookout) probe(ctx context.Context) {
 			}
 			if held && r.Err == nil {
 				l.setDue(false)
-				cancel()
+				if !postponed || time.Since(began) >= l.o.Hold { // the application may be running a change that has not had its hold
+					cancel()
+				}
 			}
 		})
 		switch {

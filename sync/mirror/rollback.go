@@ -142,7 +142,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		case rb.arrivals.noneFor(paths) && rb.stepper.ForceIfAccepted(ctx): // the service must not load the old files in between
 			rb.lookout.forced(paths)
 		case errors.Is(r.Err, check.ErrOvertaken):
-			return rb.yield(trial, began)
+			return rb.yield(ctx, trial, began)
 		default:
 			r.Err = fmt.Errorf("the probe failed: %w", r.Err)
 			return rb.reject(ctx, trial, r, true)

@@ -184,10 +184,6 @@ func (m *Mirror) close(s *session) error {
 	if s.rootless {
 		return nil
 	}
-	if s.lookout != nil && s.postponed.isOn() { // the next session may be far off, and the triggers must not wait for it
-		s.lookout.endPostponement()
-		s.holdCommands()
-	}
 	s.placer.staging.clear()
 	s.dir.closeDirs()
 	s.dir.closeLive()

@@ -32,6 +32,15 @@ func (r *Runner) Status() []Status {
 	return out
 }
 
+// IsRunning reports whether the command of a trigger is under way.
+func (r *Runner) IsRunning() bool {
+	return slices.ContainsFunc(r.triggers, func(t *state) bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.running
+	})
+}
+
 // Output returns what the last run of a trigger has printed.
 func (r *Runner) Output(name string) []byte {
 	for _, t := range r.Status() {
