@@ -115,6 +115,8 @@ func TestOtherPlaceholderInAKeyIsAnError(t *testing.T) {
 		{Text: `{{ getvs "/h/*/{name}" }}`, Functions: Confd},
 		{Text: `{{ ls "/h/${self}" }}`, Functions: Confd},
 		{Text: `{{ getvs "/h/*/n" }}`, Functions: Confd, Keys: []string{"/h/{hostname}"}},
+		{Text: `{{ getv "/h/web1/n" "4" }}`, Functions: Confd, Keys: []string{"/h/${self}"}},
+		{Text: `{{ ls "/" }}`, Functions: Confd, Keys: []string{"/app", "/h/{hostname}"}},
 	} {
 		if got, err := renderWith(t, c, "/h/web1/n", "16"); err == nil || !strings.Contains(err.Error(), "unknown placeholder") {
 			t.Errorf("%s gives %q, %v", c.Text, got, err)
@@ -135,13 +137,34 @@ func TestWordInBracesCanBeMeantLiterally(t *testing.T) {
 	}
 }
 
+// web1Store knows the name of its host.
+type web1Store struct{ historyStore }
+
+func (web1Store) HostName(context.Context) (string, error) { return "web1", nil }
+
 func TestTemplateInForceKeepsItsDefaultForAWordInBraces(t *testing.T) {
-	r := newRestarted(t, false)
-	r.edit(`{{ keyOrDefault "a/{hostname}" "4" }}`)
-	if err := remember(r.o.Memory, map[string]record.Version{"/a/{hostname}": {}}); err != nil {
-		t.Fatal(err)
+	for _, path := range []string{"/a/{hostname}", "/a/${self}/n", "/a/{{self}}", "/a/{self}-{env}"} {
+		t.Run(path, func(t *testing.T) {
+			r := newRestarted(t, false)
+			r.edit(`{{ keyOrDefault "` + path + `" "4" }}`)
+			if err := remember(r.o.Memory, map[string]record.Version{path: {}}); err != nil {
+				t.Fatal(err)
+			}
+			for _, start := range []string{"first", "second"} {
+				s := NewSource(web1Store{r.store}, r.o)
+				if _, err := s.Render(t.Context()); err != nil || string(s.latest().Text) != "4" {
+					t.Errorf("the %s start gives %q, %v", start, s.latest().Text, err)
+				}
+			}
+		})
 	}
-	r.want("4", "")
+}
+
+func TestWordInKeysThatHidesNothingIsHarmless(t *testing.T) {
+	c := Template{Text: `{{ getv "/app/n" }} {{ getv "/other" "4" }}`, Functions: Confd, Keys: []string{"/app", "/h/{hostname}"}}
+	if got, err := renderWith(t, c, "/app/n", "16"); got != "16 4" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
 }
 
 func TestSelfInAKeyFailsWithoutAName(t *testing.T) {

@@ -19,8 +19,10 @@ func (r *run) visibleParts() ([]string, error) {
 	}
 	parts := make([]string, len(r.t.Keys))
 	for i, key := range r.t.Keys {
-		var err error
-		parts[i], err = r.pathOf(key)
+		key, err := r.fill(key) // checkKeysFor judges its other words
+		if err == nil {
+			parts[i], err = pathBelow(r.root, key)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("keys: %w", err)
 		}

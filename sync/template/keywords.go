@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,20 +18,30 @@ import (
 // filledKey returns a key with the name of this host, and without the backslashes of literal words. A key that a list has returned is data,
 // and stays as it is.
 func (r *run) filledKey(key string) (string, error) {
-	if !strings.Contains(key, "{") && !strings.Contains(r.root, "{") {
+	if err := r.checkWords(key); err != nil {
+		return "", err
+	}
+	return r.fill(key)
+}
+
+// fill is filledKey without the check.
+func (r *run) fill(key string) (string, error) {
+	if r.isLiteral(key) {
 		return key, nil
+	}
+	return r.withSelf(placeholder.Unescape(key, selfpath.Word))
+}
+
+// isLiteral reports whether a key has no word, or is known to name values as it is.
+func (r *run) isLiteral(key string) bool {
+	if !strings.Contains(key, "{") && !strings.Contains(r.root, "{") {
+		return true
 	}
 	literal, invalid := pathBelow(r.root, key)
 	if !r.used.versions[literal].IsZero() {
-		return key, nil
+		return true
 	}
-	if invalid == nil && selfpath.In(key) && r.t.literalSelf != nil && r.t.literalSelf(literal) {
-		return key, nil
-	}
-	if err := r.checkWords(record.Join(r.root, strings.Trim(key, "/"))); err != nil {
-		return "", err
-	}
-	return r.withSelf(placeholder.Unescape(key, selfpath.Word))
+	return invalid == nil && selfpath.In(key) && r.t.literalSelf != nil && r.t.literalSelf(literal)
 }
 
 // withSelf puts the name of this host in place of {self}.
@@ -48,9 +59,30 @@ func (r *run) withSelf(text string) (string, error) {
 	return selfpath.Expand(text, name), nil
 }
 
-// checkWords returns an error for the first word in a path that the author of the template expects to be filled in.
-func (r *run) checkWords(path string) error {
-	segments := strings.Split(path, "/")
+// checkKeysFor is checkWords for those of Template.Keys that may be meant to show values at or below a path. The others do no harm.
+func (r *run) checkKeysFor(path string) error {
+	if r.sees(path) {
+		return nil
+	}
+	for _, key := range r.t.Keys {
+		fixed, _, hasWord := strings.Cut(record.Join(r.root, strings.Trim(key, "/")), "{")
+		above := cmp.Or(fixed[:strings.LastIndexByte(fixed, '/')], "/")
+		if !hasWord || !record.Overlap(above, path) {
+			continue
+		}
+		if err := r.checkWords(key); err != nil {
+			return fmt.Errorf("keys: %w", err)
+		}
+	}
+	return nil
+}
+
+// checkWords returns an error for the first word in the path of a key that the author of the template expects to be filled in.
+func (r *run) checkWords(key string) error {
+	if r.isLiteral(key) {
+		return nil
+	}
+	segments := strings.Split(record.Join(r.root, strings.Trim(key, "/")), "/")
 	for i, segment := range segments {
 		word := placeholder.Unknown(segment, selfpath.Word)
 		if word == "" || r.literalWords[word] {
@@ -60,7 +92,7 @@ func (r *run) checkWords(path string) error {
 		if err != nil {
 			return err
 		}
-		if r.isAuthors(word) && !r.hasLiterally(prefix) {
+		if r.isAuthors(word) && !r.hasLiterally(prefix, segment) {
 			return r.wordError(word)
 		}
 		r.literalWords[word] = true
@@ -78,8 +110,10 @@ func (r *run) isAuthors(word string) bool {
 }
 
 // hasLiterally reports whether the last text has used the last segment of a prefix, or the store has a value at or below the prefix.
-func (r *run) hasLiterally(prefix string) bool {
-	if r.t.inForce != nil && r.t.inForce(prefix[strings.LastIndexByte(prefix, '/'):]) {
+// Written is that segment before {self} was filled in, as 0.10.0 has used it.
+func (r *run) hasLiterally(prefix, written string) bool {
+	filled := prefix[strings.LastIndexByte(prefix, '/'):]
+	if r.t.inForce != nil && (r.t.inForce(filled) || r.t.inForce("/"+written)) {
 		return true
 	}
 	return errors.Is(r.from.List(prefix, false, func(Value) error { return errFound }), errFound)

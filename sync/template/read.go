@@ -41,6 +41,9 @@ func (r *run) keyOf(path string) string { return record.Relative(r.root, path) }
 // get reads a value. It returns false if there is none.
 func (r *run) get(key string) (Value, bool, error) {
 	path, err := r.pathOf(key)
+	if err == nil {
+		err = r.checkKeysFor(path)
+	}
 	if err != nil || path == "/" || record.Reserved(path) || !r.sees(path) {
 		return Value{Path: path}, false, err
 	}
@@ -125,6 +128,9 @@ func (r *run) list(key string, texts, safe bool) (prefix string, values []Value,
 		return "", nil, nil
 	}
 	prefix, err = r.pathOf(key)
+	if err == nil {
+		err = r.checkKeysFor(prefix)
+	}
 	if err != nil {
 		return prefix, nil, err
 	}
