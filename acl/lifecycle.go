@@ -3,6 +3,7 @@ package acl
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -170,11 +171,23 @@ func (d *document) merge(f *File, from, into string) {
 	}
 }
 
+// oldMark and a number follow the name of a key that Replace has replaced.
+const oldMark = "-old"
+
+// Successor returns the key that has the name which Replace has taken from k. It knows that by the name that k got, so it must give no rights.
+func (p *Policy) Successor(k record.PublicKey) (record.PublicKey, bool) {
+	name, number, _ := strings.CutLast(p.Alias(k), oldMark)
+	if _, err := strconv.ParseUint(number, 10, 32); err != nil || p.Live(k) || p.Revoked(k) {
+		return record.PublicKey{}, false
+	}
+	return p.KeyOf(name)
+}
+
 // freeAlias returns a name for the key that has had alias. No line has it yet: a forgotten rule could make void writes count.
 func (f *File) freeAlias(alias string) string {
 	taken := f.NameSet()
 	for n := 1; ; n++ {
-		end := fmt.Sprintf("-old%d", n)
+		end := oldMark + strconv.Itoa(n)
 		free := alias[:min(len(alias), MaxAlias-len(end))] + end
 		if !taken[free] {
 			return free

@@ -80,8 +80,11 @@ func (n *Snapshot) AuthorRemoved(path string, v record.Version) (bool, error) {
 }
 
 // hasLeft reports whether a host that may not write a path is retired or revoked, or outside a group that writes there. A host that only
-// has a new name, or whose rule is gone, is as healthy as it was.
+// has a new name or key, or whose rule is gone, is as healthy as it was.
 func (n *Snapshot) hasLeft(host record.PublicKey, path string) bool {
+	if next, replaced := n.policy.Successor(host); replaced && n.policy.MayWritePath(next, path) {
+		return false
+	}
 	if !n.policy.Live(host) {
 		return true
 	}

@@ -2,7 +2,9 @@ package crdtstore
 
 import (
 	"testing"
+	"time"
 
+	"syncagent/acl"
 	"syncagent/internal/record"
 )
 
@@ -40,5 +42,39 @@ func TestAuthorRemoved(t *testing.T) {
 		if got := removed("/web/a", record.Version{HLC: 1}); got != c.want {
 			t.Errorf("%s: a version that was dropped gives %t", c.what, got)
 		}
+	}
+}
+
+func TestHostWithANewKeyIsNotRemoved(t *testing.T) {
+	t.Parallel()
+	heir := acl.Identity{Alias: "a", Key: record.KeyOf(testKey("heir"))}
+	for what, c := range map[string]struct {
+		group   string
+		retired bool // the new key, too
+		want    bool
+	}{
+		"it has only a new key":  {group: "group @web a c"},
+		"it has left its group":  {group: "group @web c", want: true},
+		"the new key is retired": {group: "group @web a c", retired: true, want: true},
+	} {
+		n, a, b, _ := three(t, 1)
+		registered, now := a.register("/web/a", "up"), a.AgentTime().Add(time.Second)
+		b.pull(a)
+		text, err := acl.Replace(n.policy([]string{"a", "b", "c"}, c.group, "* peer", "b / rw", "@web /web/{self} write"), heir, now)
+		if err == nil && c.retired {
+			text, err = acl.Retire(text, heir.Key, now)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.apply(acl.Sign(text, n.id, n.admin))
+		snapshot, err := b.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := snapshot.AuthorRemoved("/web/a", registered); got != c.want || err != nil {
+			t.Errorf("%s: got %t, %v", what, got, err)
+		}
+		snapshot.Close()
 	}
 }
