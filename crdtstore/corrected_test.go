@@ -149,6 +149,42 @@ func TestG4_OrdinaryWriteFromTheFutureIsNotTakenBackWithRegistrations(t *testing
 	}
 }
 
+func TestWrongStepBackOfARegisteredHostBringsNoExpiredValueBack(t *testing.T) {
+	t.Parallel()
+	n, a, b, _ := three(t, 1)
+	b.write(Op{Path: "/secret", Value: []byte("s"), Expires: b.AgentTime().Add(90 * time.Minute)})
+	a.pull(b)
+	n.clock.advance(2 * time.Hour)
+	b.put("/turn", "v") // the clock of the test wakes no timer
+	a.register("/backend", "up")
+	a.clock.setOffset(-time.Hour)
+	a.register("/backend", "behind")
+	a.pull(b)
+	a.settle()
+	if got := a.get("/secret"); got != "-" || aheadOf(n, a.AgentTime().UnixMilli()) > -time.Minute {
+		t.Errorf("/secret shows %q, and agent time is %s ahead", got, aheadOf(n, a.AgentTime().UnixMilli()))
+	}
+}
+
+// The file of a mirror may be older than its store, as after a rebuild.
+func TestHostWithItsClockBehindTakesNoReplacedVersionForRecanted(t *testing.T) {
+	t.Parallel()
+	_, a, b, _ := three(t, 1)
+	a.clock.setOffset(time.Hour)
+	compacted := a.put("/x", "v")
+	compacted.HLC--
+	b.pull(a)
+	b.caughtUpNow()
+	snapshot, err := b.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snapshot.Close()
+	if got, err := snapshot.Outcome("/x", compacted, true); got != OutcomePending || err != nil {
+		t.Errorf("a mirror would remove its file: %v, %v", got, err)
+	}
+}
+
 func TestRegistrationsOfOthersHoldAgentTimeUntilAPeerConfirmsTheClock(t *testing.T) {
 	t.Parallel()
 	n, a, b, _ := three(t, 1)

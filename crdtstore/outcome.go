@@ -58,14 +58,15 @@ func (n *Snapshot) Outcome(path string, v record.Version, reads bool) (Outcome, 
 }
 
 // outcomeOfLater is Outcome for a version above the one that is shown. If it is dated in the future, a file can only have it from the time
-// before a reset of the clock. If a sync has not brought it either, its author has recanted it.
+// before a reset of the clock. If a sync has brought neither it nor a later version, its author has recanted it.
 func (n *Snapshot) outcomeOfLater(k record.Tag, v record.Version) (Outcome, error) {
 	caughtUp := n.s.syncedAt() != 0 || n.policy.MemberCount() <= 1
 	if n.rules().Due(v) || !caughtUp {
 		return OutcomePending, nil
 	}
-	s, err := n.readSlot(k, v)
-	if err != nil || (s != nil && s.State != view.Void) {
+	slots, err := n.slots(k)
+	mayBeShown := func(s *view.Slot) bool { return s.Version.Compare(v) >= 0 && s.State != view.Void }
+	if err != nil || slices.ContainsFunc(slots, mayBeShown) {
 		return OutcomePending, err
 	}
 	return OutcomeReplaced, nil
