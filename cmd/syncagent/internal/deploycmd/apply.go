@@ -317,5 +317,11 @@ func (d *deploy) putServices(ctx context.Context) error {
 			return err
 		}
 	}
-	return line.awaited(d.services.Await(ctx, d.env, o.write))
+	return line.awaited(d.services.Await(ctx, d.env, o.write, d.hasNews()))
+}
+
+// hasNews reports whether the run changes something that no earlier run was meant to. One of the deployed commit only completes or repairs it.
+func (d *deploy) hasNews() bool {
+	r := d.records
+	return d.differs() && (r.relation() != deployrecord.Same || r.latest.Edited || d.edited())
 }

@@ -218,7 +218,7 @@ func (u *undo) await(ctx context.Context) error {
 		return err
 	}
 	if u.services != nil && write.Wait != "" {
-		if err := u.services.Await(ctx, u.env, write); err != nil {
+		if err := u.services.Await(ctx, u.env, write, false); err != nil {
 			return err
 		}
 	}

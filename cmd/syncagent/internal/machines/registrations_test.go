@@ -1,7 +1,10 @@
 package machines
 
 import (
+	"bytes"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"syncagent/cmd/syncagent/internal/cli"
@@ -17,11 +20,19 @@ func TestRegistrationsOnSickHosts(t *testing.T) {
 	}
 	const onlyA = `probe: 'test $HOST = a'`
 
-	t.Log("no host registers")
+	t.Log("no host registers, also when the command is repeated")
 	register("ttl: 1m, probe: 'false'")
 	r.expect("apply", cli.ExitReplicas, "none of them has registered", "registration db: its probe fails")
+	r.expect("apply --timeout 3s", cli.ExitReplicas, "none of them has registered")
+	for _, words := range [][]string{{"edit"}, {"apply", filepath.Join(r.top, "repo/services.yaml")}} {
+		again := r.hosts[0].command(slices.Concat([]string{"services"}, words, []string{"--wait", "all", "--timeout", "3s"})...)
+		again.Env = append(again.Env, "VISUAL=true", "EDITOR=true")
+		if says, err := again.CombinedOutput(); err == nil || !bytes.Contains(says, []byte("none of them has registered")) {
+			t.Errorf("services %s without a change gives %v: %s", words[0], err, says)
+		}
+	}
 
-	t.Log("later deploys do not wait for it")
+	t.Log("a deploy of something else does not wait for it")
 	r.write("app/conf", "other")
 	r.expect("apply", cli.ExitOK)
 

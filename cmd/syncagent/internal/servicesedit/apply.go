@@ -118,7 +118,7 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if c.before.newest != nil {
 		serial = max(serial, c.before.newest.Serial+1)
 	}
-	r := &release{groups: c.groups, rules: c.rules, templates: c.templates(), registrations: c.expectedRegistrations()}
+	r := &release{groups: c.groups, rules: c.rules, templates: c.templates(), registrations: c.expectedRegistrations(false)}
 	r.Text = edition.Text{Network: c.policy.Network, Serial: serial, Body: c.written.text}
 	r.Edition, r.Applied = c.written.editionAs(serial, c.running.newest), edition.LastApplied(c.before.texts()...)
 	if (o.planned != nil && o.undo.isDeployed()) || (c.written.parent == 0 && !o.Overwrite) { // any other file is a change beside the repository

@@ -44,6 +44,7 @@ func Edit(ctx context.Context, env *cli.Env, _ []string, o Options) error {
 	}
 	if !changed {
 		sent = opened.expectedBy(w)
+		sent.registrations = opened.registrations
 	}
 	return sent.await(ctx, env)
 }
@@ -54,6 +55,7 @@ type openedFile struct {
 	groups          []string          // that have a copy, or had one
 	versions        map[string]string // of the copies, by path
 	published       published
+	registrations   registrations
 }
 
 // openFile returns the file in force. It fails if there may be one that it cannot read: the edit would remove all its services.
@@ -74,6 +76,7 @@ func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
 	switch {
 	case s != nil:
 		f.Signed, f.groups, f.published = *s, p.groups, p
+		f.registrations = allRegistrations(s, services.HostsOf(policy))
 	case len(p.groups) > 0:
 		return f, api.Errorf(api.CodeNotFound, "no present admin has signed the services file").
 			WithHint("take it from `syncagent services show` on a host that runs it, and publish it with `syncagent services apply FILE`")

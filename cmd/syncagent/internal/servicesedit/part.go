@@ -306,12 +306,12 @@ func (c *comparison) checkAsPlanned(planned *comparison) error {
 func (p *Plan) Sent() (version string, paths int) { return p.sent.version, len(p.sent.paths) }
 
 // Await returns when the hosts run the file, and have rendered its templates. Without Publish, the file is the one which NewPlan has
-// found in the store.
-func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options) error {
+// found in the store. OtherNews says that the other parts of the run are no repetition of an earlier one.
+func (p *Plan) Await(ctx context.Context, env *cli.Env, write writer.Options, otherNews bool) error {
 	if err := p.awaitFile(ctx, env, write); err != nil {
 		return err
 	}
-	if err := p.compared.expectedRegistrations().await(ctx, env); err != nil {
+	if err := p.compared.expectedRegistrations(otherNews).await(ctx, env); err != nil {
 		return err
 	}
 	return p.awaitTemplates(ctx, env)

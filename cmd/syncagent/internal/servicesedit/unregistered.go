@@ -24,9 +24,11 @@ const registerWait = 10 * time.Second
 // registrations has the names of the registrations of which --wait expects a value, by the peer ID of each host that has them.
 type registrations map[string][]string
 
-// expectedRegistrations returns those that the file adds or changes. Later runs do not fail for a service that has no host yet.
-func (c *comparison) expectedRegistrations() registrations {
+// expectedRegistrations returns those that the file adds or changes. A run that has no news, in the file or beside it, repeats an earlier
+// one, and expects all. An unrelated change does not fail for a service that has no host yet.
+func (c *comparison) expectedRegistrations(otherNews bool) registrations {
 	all, old, next := registrations{}, signedRoles{}, rolesOf(&c.file)
+	repeats := c.isPublished() && !otherNews
 	for _, h := range services.HostsOf(c.policy) {
 		if c.running.apart[h.Key.String()] {
 			continue
@@ -36,9 +38,20 @@ func (c *comparison) expectedRegistrations() registrations {
 			unchanged := func(other spec.Registration) bool {
 				return other.Title() == r.Title() && len(spec.Diff(&other, &r)) == 0
 			}
-			if !slices.ContainsFunc(before, unchanged) {
+			if repeats || !slices.ContainsFunc(before, unchanged) {
 				all[h.Key.String()] = append(all[h.Key.String()], r.Title())
 			}
+		}
+	}
+	return all
+}
+
+// allRegistrations returns those of a published file.
+func allRegistrations(s *services.Signed, hosts []services.Host) registrations {
+	all, roles := registrations{}, signedRoles{}
+	for _, h := range hosts {
+		for _, r := range roles.of(s, h).registrations {
+			all[h.Key.String()] = append(all[h.Key.String()], r.Title())
 		}
 	}
 	return all
