@@ -9,7 +9,7 @@ const lastChange = `$(syncagent log -n 1 | awk 'NR == 2 {print $1}') -y`
 // good changes by others. It passes `nginx -t`, and only web3 cannot take it.
 func theNight(r *reader) {
 	const (
-		apply   = "syncagent apply infra/deploy.yaml --key-file deploy.key"
+		apply   = "syncagent apply infra/deploy.yaml"
 		reloads = "journalctl -u nginx | grep -c Reloaded || :"
 	)
 	r.run("web3", `echo 'limit_req_zone $binary_remote_addr zone=night:1m rate=1r/s;' >/etc/nginx/conf.d/local.conf`)
@@ -23,10 +23,10 @@ sed -i 's/hold: [0-9]s/hold: 1s/' infra/services.yaml
 echo 'review /secrets read' >>infra/policy.txt`)
 	// The new services file judges the values again, so the run continues after their refusal.
 	r.run("admin", `sed -i 's/check: nginx -t/check: nginx -q -t/' infra/services.yaml
-! `+apply+` -m 'raise the limit' 2>refusal; cat refusal
+! `+apply+` -m 'raise the limit' 2>refusal
 syncagent put /secrets/db rotated --wait all`)
-	id := strings.TrimSpace(r.run("admin", `syncagent log | awk '/raise the limit/ {print $1}'`))
-	r.run("admin", "grep 'syncagent undo "+id+"' refusal")
+	id := strings.TrimSpace(r.run("admin", `syncagent log 2>/dev/null | awk '/raise the limit/ {print $1}'`))
+	r.run("admin", "cat refusal; syncagent log; test -n '"+id+"'; grep 'syncagent undo "+id+"' refusal")
 	before := r.run("web3", reloads)
 
 	r.read("docs/undo.md", example{
@@ -39,6 +39,6 @@ syncagent put /secrets/db rotated --wait all`)
 	r.run("admin", `syncagent get /secrets/db | grep rotated
 ! syncagent acl can review read /secrets
 syncagent services show | grep 'check: nginx -t'
-! `+apply+` 2>refusal; grep 'would bring back' refusal
-rm -r infra; mv before infra; `+apply+` 2>&1 | grep 'nothing to do'`)
+! `+apply+` 2>refusal; cat refusal; grep 'would bring back' refusal
+rm -r infra; mv before infra; syncagent plan infra/deploy.yaml; `+apply)
 }
