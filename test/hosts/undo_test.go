@@ -36,8 +36,8 @@ syncagent put /secrets/db rotated --wait all`)
 	if after := r.run("web3", reloads); after != before {
 		r.t.Errorf("web3 never took the change, and has reloaded nginx: %s times before the undo, %s after it", before, after)
 	}
+	r.run("admin", "! syncagent acl can review read /secrets")
 	r.run("admin", `syncagent get /secrets/db | grep rotated
-! syncagent acl can review read /secrets
 syncagent services show | grep 'check: nginx -t'
 ! `+apply+` 2>refusal; cat refusal; grep 'would bring back' refusal
 rm -r infra; mv before infra; syncagent plan infra/deploy.yaml; `+apply)

@@ -49,7 +49,8 @@ func (u *undo) check(ctx context.Context, id string) (err error) {
 		return err
 	}
 	inForce, ofPolicy := u.comparePolicy()
-	if clashes = slices.Concat(clashes, ofServices, ofPolicy); len(clashes) > 0 {
+	clashes = slices.Concat(clashes, ofServices, ofPolicy)
+	if len(clashes) > 0 {
 		return u.clashError(clashes)
 	}
 	if err := u.planTexts(ctx, inForce, text); err != nil {

@@ -26,7 +26,7 @@ type undoValues struct {
 	steps   []*apiv1.LoggedPath // the paths to write
 	back    []*apiv1.LoggedPath // those that need no write
 	own     []string            // deleted registrations and locks, which stay deleted
-	written []string            // the paths that this run has written
+	written []string            // the paths that this run has written, and that no step has waited for
 }
 
 // plan sorts the paths of a change, and returns those that later changes have touched.
@@ -34,8 +34,9 @@ func (v *undoValues) plan(paths []*apiv1.LoggedPath, l *later) (clashes []clash)
 	for _, p := range paths {
 		at, now := p.GetAfter().GetPath(), newest(p)
 		inTheWay := slices.IndexFunc(p.GetLater(), func(e *apiv1.Entry) bool { return l.counts(idOf(e.GetVersion())) })
+		isBack := p.GetIsBefore() || (now.GetDeleted() && target(p).GetDeleted()) // the record of an undo alone proves nothing
 		switch {
-		case inTheWay >= 0 && l.isUndo(idOf(p.GetLater()[inTheWay].GetVersion())) && (inTheWay == 0 || p.GetIsBefore()):
+		case inTheWay >= 0 && isBack && l.isUndo(idOf(p.GetLater()[inTheWay].GetVersion())):
 			v.back = append(v.back, p)
 		case inTheWay >= 0:
 			clashes = append(clashes, clash{at, idOf(p.GetLater()[inTheWay].GetVersion())})

@@ -178,6 +178,14 @@ func TestForgedRecordClaimsNothingOfOthers(t *testing.T) {
 		r.exits(cli.ExitOK, "", "undo", rows[0].ID, "-y")
 		r.exits(cli.ExitOK, "kept", "get", "/conf/a")
 		r.exits(cli.ExitOK, "", "acl", "can", "ann", "write", "/ann")
+
+		// A write that only calls itself an undo stands in the way, like any other.
+		first := decode[version](t, r.depot.run("put", "/ann/y", "1", "-o", "json"))[0].Version
+		second := decode[version](t, r.depot.run("put", "/ann/y", "2", key, "-o", "json"))[0].Version
+		_, id, _ := strings.Cut(first, "-")
+		r.depot.run("put", "/syncagent/deploys/.undo/runs/forged", key,
+			fmt.Sprintf(`{"format":1,"run":"forged","undoes":%q,"writes":[{"part":"values","version":%q}]}`, id, second))
+		r.exits(cli.ExitPrecondition, "/ann/y, in ", "undo", id, "-y")
 	})
 }
 
