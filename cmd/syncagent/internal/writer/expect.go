@@ -102,6 +102,7 @@ func (w *Writer) Expect(path, version string) {
 // ExpectOwn makes Await wait for a version of one path that the agent has written for this command.
 func (w *Writer) ExpectOwn(path, version string) {
 	if w.Waits() {
+		w.byAgent = true
 		w.own.addWrite(pathVersion{version: version}.write(), batch.PutOps(&apiv1.PutRequest{Path: path}))
 		w.widenScope(path)
 	}

@@ -66,6 +66,7 @@ type Writer struct {
 	patience time.Duration      // the first round of askWhileBusy; 0: the agent's timeout ends the wait
 
 	own       expected // the writes of this command
+	byAgent   bool     // the agent has made them, so undo refuses them
 	unchanged expected // see Expect
 	scope     string   // the longest prefix that covers the paths of both; empty: there are none
 	awaited   []string // the IDs of the hosts that have confirmed something in Await
