@@ -218,7 +218,9 @@ func logCost(dir string, _ sizes, r results) error {
 			h.Must("put", fmt.Sprint("/conf/", i), fmt.Sprint(values))
 			beat()
 		}
-		awaitQuiet(pidsOf(h))
+		for range 12 { // the store merges its tables for a while after a large import
+			awaitQuiet(pidsOf(h))
+		}
 		return leastCPU(h, func() { h.Must("log", "-n", "20") })
 	}
 	few := log(1000, 0)
