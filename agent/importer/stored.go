@@ -26,6 +26,9 @@ type Selection struct {
 
 // Select returns the selection of an import. The arguments are those of New.
 func Select(prefix string, o Options, source string) (Selection, error) {
+	if err := filter.CheckSize(o.Include, o.Exclude); err != nil {
+		return Selection{}, api.Errorf("usage", "%v", err)
+	}
 	exclude := slices.Clone(o.Exclude)
 	for _, spared := range batch.OwnOfImport(prefix, o.Include).Prefixes() {
 		exclude = append(exclude, filter.Exactly(record.Relative(prefix, spared), source))

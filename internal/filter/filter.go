@@ -42,6 +42,28 @@ func CheckPattern(pattern string) error {
 	return err
 }
 
+// Limits of a list that a user gives. Every path is compared with every pattern.
+const (
+	maxPatterns     = 5000
+	maxPatternBytes = 4096
+)
+
+// CheckSize returns an error if one of some lists has too many patterns, or one that is too long. New has no limits, because it also
+// reads stored patterns, and those that the program has added.
+func CheckSize(lists ...[]string) error {
+	for _, list := range lists {
+		if len(list) > maxPatterns {
+			return fmt.Errorf("%d patterns, the limit is %d: use wildcards, or name directories", len(list), maxPatterns)
+		}
+		for _, pattern := range list {
+			if len(pattern) > maxPatternBytes {
+				return fmt.Errorf("the pattern that begins with %.20q has %d bytes, the limit is %d", pattern, len(pattern), maxPatternBytes)
+			}
+		}
+	}
+	return nil
+}
+
 // New parses patterns. A pattern that begins with one of the roots also matches relative to that root.
 func New(include, exclude []string, roots ...string) (f *Filter, err error) {
 	f = &Filter{}
@@ -171,7 +193,7 @@ func reaches(pattern, dir []string) bool {
 		if pattern[n] == "**" {
 			break
 		}
-		if ok, _ := path.Match(pattern[n], dir[n]); !ok { // parsePattern has checked it
+		if !matches(pattern[n], dir[n]) {
 			return false
 		}
 	}
@@ -188,23 +210,41 @@ func matchAny(patterns [][]string, segments []string) bool {
 	return slices.ContainsFunc(patterns, func(p []string) bool { return covers(p, segments) })
 }
 
-// covers reports whether the pattern matches the path or a directory above it.
+// covers reports whether the pattern matches the path or a directory above it. After a mismatch, only the latest "**" takes one more
+// segment: whatever an earlier one could take, the latest can take instead. So the time grows with the product of both lengths.
 func covers(pattern, segments []string) bool {
-	if len(pattern) == 0 {
-		return true
-	}
-	if pattern[0] == "**" {
-		for i := range len(segments) + 1 {
-			// A trailing "**" means what is below, not the directory itself.
-			if len(pattern) == 1 && i > 0 || len(pattern) > 1 && covers(pattern[1:], segments[i:]) {
-				return true
-			}
+	var p, s int
+	var retryP, retryS int // where to go on after a mismatch; retryP is 0 before the first "**"
+	for p < len(pattern) {
+		switch {
+		case pattern[p] == "**" && p < len(pattern)-1: // a trailing one means what is below, so it needs a segment like "*"
+			p++
+			retryP, retryS = p, s+1
+		case s == len(segments):
+			return false
+		case matches(pattern[p], segments[s]):
+			p++
+			s++
+		case retryP == 0:
+			return false
+		default:
+			p, s = retryP, retryS
+			retryS++
 		}
-		return false
 	}
-	if len(segments) == 0 {
-		return false
+	return true
+}
+
+// matches compares one segment. Most names differ from a pattern in the first or last byte, and path.Match is slow to find that.
+func matches(pattern, name string) bool {
+	if pattern != "" && name != "" {
+		first, last := pattern[0], pattern[len(pattern)-1]
+		plainFirst := first != '*' && first != '?' && first != '[' && first != '\\'
+		plainLast := last != '*' && last != '?' && last != ']'
+		if (plainFirst && first != name[0]) || (plainLast && last != name[len(name)-1]) {
+			return false
+		}
 	}
-	ok, err := path.Match(pattern[0], segments[0])
-	return err == nil && ok && covers(pattern[1:], segments[1:])
+	ok, _ := path.Match(pattern, name) // parsePattern has checked it
+	return ok
 }
