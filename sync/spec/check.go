@@ -42,6 +42,10 @@ func Check(e Entry, c Context) []Fault {
 	all := Settings(e)
 	for _, s := range all {
 		k.settings[s.Key] = s
+		k.note(Refuses, s.Key, checkSize(s))
+	}
+	if len(k.faults) > 0 { // other checks would take long, and quote the setting
+		return k.faults
 	}
 	if own, has := e.(interface{ check(*checker) }); has {
 		own.check(&k)

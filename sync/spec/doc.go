@@ -14,7 +14,7 @@
 //	path       it is a file or directory
 //	required   it must be set; on the command line it is an argument
 //	oneof      the words that are allowed
-//	is         what else its value is: command, pattern, key, user, group, timeout, splay, waves or lock
+//	is         what else its value is: command, pattern, text, key, user, group, timeout, splay, waves or lock
 //	modes      the modes of a mirror in which it has a meaning
 //	needs      settings of which one must be set, too
 //	conflicts  a setting that must not be set

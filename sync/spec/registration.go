@@ -30,7 +30,7 @@ type Registration struct {
 	// where the value is stored; it must have {self}, the name of this host, or {address}
 	Path string `yaml:"path" required:"true" example:"'/backends/web/{self}'"`
 	// the value; {self} and {address} are filled in
-	Text string `yaml:"text" required:"true" example:"'{address}:80'"`
+	Text string `yaml:"text" is:"text" required:"true" example:"'{address}:80'"`
 	// {address} is the address from which this host sends to this network, and must be in it; default: by the default route, IPv4 first
 	Network string `yaml:"network" example:"10.0.0.0/8"`
 	// the value expires after this time, and is renewed after a third of it; default: it stays, and is written only when it changes
@@ -66,9 +66,6 @@ func (r *Registration) check(k *checker) {
 		k.note(Refuses, "path", unknown)
 	case !differs:
 		k.refuse("path", "all hosts would write the same value: want a path such as %s", path.Join(r.Path, selfpath.Word))
-	}
-	if len(r.Text) > MaxRegistrationText {
-		k.refuse("text", "%d bytes, the limit is %d", len(r.Text), MaxRegistrationText)
 	}
 	if _, err := netip.ParsePrefix(r.Network); r.Network != "" && err != nil {
 		k.refuse("network", "want a network such as 10.0.0.0/8, not %q", r.Network)

@@ -21,7 +21,7 @@ func TestTagsNameWhatExists(t *testing.T) {
 			for tag, known := range map[string][]string{
 				"needs": keys, "conflicts": keys,
 				"modes":     {Pull, Push, Both},
-				"is":        {"command", "pattern", "key", "user", "group", "timeout", "splay", "waves", "lock"},
+				"is":        {"command", "pattern", "text", "key", "user", "group", "timeout", "splay", "waves", "lock"},
 				"tolerated": {"true"},
 				"quiet":     {"true", "false"},
 			} {
