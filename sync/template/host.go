@@ -170,8 +170,8 @@ func (r *run) include(name string, data ...any) (string, error) {
 			return "", err
 		}
 		r.foreign = f.foreign // for the rest of the rendering: the file can define templates that run later
-		if _, err := r.parsed.New(name).Parse(f.text); err != nil {
-			return "", r.parseError(err)
+		if err := r.parseText(r.parsed.New(name), f.text); err != nil {
+			return "", err
 		}
 		r.count(r.parsed)
 		r.used.addTemplate(f.text)

@@ -202,10 +202,10 @@ func (r *run) parse() error {
 	default:
 		return fmt.Errorf("functions %q: want %s or %s", r.t.Functions, Consul, Confd)
 	}
-	parsed, err := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(builtins).Parse(r.t.Text)
-	if err != nil {
+	parsed := template.New(r.t.Name).Option(missingKey).Delims(r.t.LeftDelim, r.t.RightDelim).Funcs(r.guarded(functions)).Funcs(builtins)
+	if err := r.parseText(parsed, r.t.Text); err != nil {
 		r.addNamed(literalCallsIn(r.t))
-		return r.parseError(err)
+		return err
 	}
 	r.parsed = parsed
 	return nil
