@@ -15,9 +15,13 @@ import (
 	"syncagent/internal/sys/ioerr"
 )
 
-// maxNestedLinks bounds the links to directories that a walk meets behind another such link. They multiply: ten directories that
-// link to each other have ten million paths.
-const maxNestedLinks = 100_000
+// Limits of what a walk meets behind links to directories. Such links multiply: ten directories that link to each other have ten
+// million paths.
+const (
+	maxLinkDepth   = 12        // links to directories on one path
+	maxNestedLinks = 10_000    // further links to directories
+	maxLinkedFiles = 1_000_000 // names of any kind
+)
 
 // UnlistedError is the reason why a directory was left out.
 type UnlistedError struct{ error }
@@ -29,7 +33,7 @@ type walked struct {
 	name   string
 	parent *walked       // nil at the top
 	isLink bool          // its name is a symbolic link
-	linked bool          // the way to it has a symbolic link
+	links  int           // symbolic links on the way to it
 	info   fs.FileInfo   // set when it is read
 	part   *checkoutPart // nil: git has nothing to say about it
 }
@@ -39,7 +43,7 @@ type walked struct {
 // selected files may lie behind it.
 func (d Dir) walk(fn func(name string, err error) error) error {
 	dirs := []*walked{{name: "."}}
-	nestedLinks := 0
+	var nestedLinks, linkedFiles int
 	places := onceEach(fn)
 	for len(dirs) > 0 {
 		dir := dirs[len(dirs)-1]
@@ -53,6 +57,17 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 				return err
 			}
 			continue
+		}
+		if dir.links > maxLinkDepth {
+			return errorf("the path %q leads through more than %d links to directories", dir.name, maxLinkDepth).
+				WithHint("leave out some of the links with --exclude")
+		}
+		if dir.links > 0 {
+			linkedFiles += len(entries)
+		}
+		if linkedFiles > maxLinkedFiles {
+			return errorf("its links to directories lead to more than %d files, such as those in %q", maxLinkedFiles, dir.name).
+				WithHint("leave out some of the links with --exclude")
 		}
 		if dir.beginsPart(entries) {
 			dir.part, err = d.partAt(dir.name)
@@ -71,7 +86,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 			}
 			isLink := e.Type()&fs.ModeSymlink != 0
 			kind, err := dir.kindOf(d, name, e.Type())
-			if isLink && dir.linked && kind.IsDir() {
+			if isLink && dir.links > 0 && kind.IsDir() {
 				nestedLinks++
 			}
 			ignored := ""
@@ -88,7 +103,7 @@ func (d Dir) walk(fn func(name string, err error) error) error {
 				return errorf("its links to directories lead to more than %d further ones, such as %q", maxNestedLinks, name).
 					WithHint("leave out the directories that link to each other with --exclude")
 			case err == nil && kind.IsDir():
-				below = append(below, &walked{name: name, parent: dir, isLink: isLink, linked: dir.linked || isLink, part: dir.part})
+				below = append(below, dir.child(name, isLink))
 				continue
 			case err == nil && !kind.IsRegular():
 				err = Irregular(kind)
@@ -142,6 +157,15 @@ func onceEach(fn func(name string, why error) error) func(string, error) error {
 		seen[name] = true
 		return fn(name, why)
 	}
+}
+
+// child returns a directory in this one.
+func (w *walked) child(name string, isLink bool) *walked {
+	child := &walked{name: name, parent: w, isLink: isLink, links: w.links, part: w.part}
+	if isLink {
+		child.links++
+	}
+	return child
 }
 
 // kindOf returns the kind of a file in the directory, or of what a link leads to if the tree follows it.

@@ -57,3 +57,19 @@ func TestWalkOfDirectoriesThatLinkToEachOtherEnds(t *testing.T) {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }
+
+func TestWalkRefusesALongChainOfLinks(t *testing.T) {
+	top := t.TempDir()
+	for i := range maxLinkDepth + 2 {
+		dir := filepath.Join(top, fmt.Sprint(i))
+		if err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink(fmt.Sprint("../", i+1), filepath.Join(dir, "next"))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for start, refused := range map[string]bool{"0": true, "1": false} {
+		d, _ := OpenDir(filepath.Join(top, start), true) // with links, it opens nothing yet
+		if err := d.Names(func(*Value) error { return nil }); errors.Is(err, ErrInput) != refused {
+			t.Errorf("from %s: %v", start, err)
+		}
+	}
+}

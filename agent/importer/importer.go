@@ -72,6 +72,7 @@ type Importer struct {
 	unlike unlikeCommit // of skipped
 
 	largeKeys  map[string]bool // the large values that lookAhead has searched, and whether they have a private key
+	valueLimit int64           // limits.value of the agent; 0: not known yet
 	lacksIndex bool            // git should have decided the mode of a file, but its index cannot be read
 
 	intent       intent          // only with --wait

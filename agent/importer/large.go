@@ -42,6 +42,10 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if left, err := i.withoutRegistered(ctx, []string{path}, have); len(left) == 0 {
 		return err
 	}
+	// A host with a higher limit may have stored the same content, which is no reason to fail.
+	if size := i.excessSize(ctx, path, v); size > 0 && (have[path] == shown{} || size > record.MaxValue) {
+		return i.refuseUnread(path, v, have[path], size)
+	}
 	hasKey, searched := i.largeKeys[path]
 	if !searched && !v.Chosen {
 		hasKey, err = batch.HasKey(nil, value)
@@ -139,9 +143,43 @@ func measured(content io.Reader) (io.Reader, func() int64) {
 func (i *Importer) checkSize(ctx context.Context, l *largePut) error {
 	agent, err := unary.Call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{l.put.GetPath()}})
 	if limit := agent.GetValueLimit(); limit > 0 && l.size() > limit {
-		return api.Errorf(api.CodeTooLarge, "it is larger than limits.value of the agent, which is %d bytes", limit)
+		return errOverLimit(limit)
 	}
 	return err
+}
+
+func errOverLimit(limit int64) error {
+	return api.Errorf(api.CodeTooLarge, "it is larger than limits.value of the agent, which is %d bytes", limit)
+}
+
+// excessSize returns the size of a file on disk that the agent would not take; otherwise, or if that is not known, 0.
+func (i *Importer) excessSize(ctx context.Context, path string, v *convert.Value) int64 {
+	f, onDisk := v.Content.(*os.File)
+	if !onDisk {
+		return 0
+	}
+	info, err := f.Stat()
+	if err != nil || info.Size() <= record.MaxInlineValue {
+		return 0
+	}
+	if i.valueLimit == 0 {
+		agent, _ := unary.Call(ctx, i.Timeout, i.Agent.KV.Clock, &apiv1.ClockRequest{Paths: []string{path}}) // the write reports an error
+		i.valueLimit = agent.GetValueLimit()
+	}
+	if i.valueLimit == 0 || info.Size() <= i.valueLimit {
+		return 0
+	}
+	return info.Size()
+}
+
+// refuseUnread leaves out a file for its size, since reading it could take minutes. A rehearsal lists it, and refuses it at its end.
+func (i *Importer) refuseUnread(path string, v *convert.Value, old shown, size int64) error {
+	if i.rehearsal == nil {
+		return i.skip(path, v.Name, errOverLimit(i.valueLimit))
+	}
+	i.report.Written++
+	i.rehearsePut(&apiv1.PutRequest{Path: path}, v, old, shown{}, size)
+	return nil
 }
 
 // duplicate returns a file that stays open after the input has closed content. It returns nil if content is no file, or on an error.

@@ -132,7 +132,7 @@ func (i *Importer) lookAhead(ctx context.Context, read reader) reader {
 			if v.LeftOut != nil || checkWritable(path) != nil {
 				return nil //nolint:nilerr // the reading that writes reports such a path
 			}
-			if selected, _ := i.selects(ctx, v); !selected {
+			if selected, _ := i.selects(ctx, v); !selected || i.excessSize(ctx, path, v) > 0 {
 				return nil
 			}
 			value := i.readAhead(path, v)
