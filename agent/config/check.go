@@ -46,11 +46,16 @@ type check struct {
 	triggers []TriggerConfig
 
 	faults   Faults
+	errors   int    // how many of them are not Missing
 	warnings Faults // settings that are accepted, but have no effect
 }
 
+// stopped reports whether there are more errors than anybody will see.
+func (k *check) stopped() bool { return k.errors > maxFaults }
+
 func (k *check) add(key, format string, args ...any) {
 	k.faults = append(k.faults, Fault{Key: key, Message: fmt.Sprintf(format, args...)})
+	k.errors++
 }
 
 // missing adds what is missing on this host, or what earlier releases took for something else; nil: nothing.
@@ -227,12 +232,18 @@ func (f Fault) String() string {
 	if where := cmp.Or(f.Source, f.Key); where != "" {
 		fmt.Fprintf(&b, "%s: ", where)
 	}
-	b.WriteString(secret.HideInvitations(f.Message)) // one may have slipped into any setting
+	fmt.Fprintf(&b, "%.2000s", secret.HideInvitations(f.Message)) // one may have slipped into any setting, and a message may quote a huge one
 	return b.String()
 }
 
 // Faults are all things wrong with a configuration, in the order of the file.
 type Faults []Fault
+
+// maxFaults is how many faults an error lists. Reading stops after one more.
+const maxFaults = 20
+
+// TooMany reports whether there are more faults than an error lists. The file may then have been read only in part.
+func (fs Faults) TooMany() bool { return len(fs) > maxFaults }
 
 // Errors returns those with which no agent starts.
 func (fs Faults) Errors() Faults {
@@ -247,7 +258,7 @@ func (fs Faults) Missing() Faults {
 
 const hintExample = "/usr/share/doc/syncagent/syncagent.yaml shows every key and its default"
 
-// Err returns all faults as one error, one a line; nil if there are none.
+// Err returns the faults as one error, one a line; nil if there are none.
 func (fs Faults) Err(file string) error {
 	if file == "" {
 		return fs.withHint("configuration", hintExample)
@@ -263,11 +274,15 @@ func (fs Faults) withHint(file, hint string) error {
 		return api.Errorf(api.CodeBadConfig, "%s: %s", file, fs[0]).WithHint("%s", hint)
 	}
 	slices.SortStableFunc(fs, func(a, b Fault) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column)) })
+	count := fmt.Sprintf("%d faults", len(fs))
+	if fs.TooMany() {
+		count = fmt.Sprintf("more than %d faults; correct these first", maxFaults)
+	}
 	var lines strings.Builder
-	for _, f := range fs {
+	for _, f := range fs[:min(len(fs), maxFaults)] {
 		fmt.Fprintf(&lines, "\n  %s", f)
 	}
-	return api.Errorf(api.CodeBadConfig, "%s: %d faults%s", file, len(fs), &lines).WithHint("%s", hint)
+	return api.Errorf(api.CodeBadConfig, "%s: %s%s", file, count, &lines).WithHint("%s", hint)
 }
 
 // MissingParts lists the parts of an agent that could not start on this host now, because a file or an address is missing or has the

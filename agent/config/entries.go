@@ -48,6 +48,9 @@ func (k *check) entry(e spec.Entry, name string) {
 	}
 	for _, f := range faults {
 		own := Fault{Key: name + "." + f.Key, Message: f.Message, Missing: f.Level == spec.Closes}
+		if f.Level == spec.Refuses {
+			k.errors++
+		}
 		if f.Level == spec.Warns {
 			k.warnings = append(k.warnings, own)
 		} else {

@@ -47,7 +47,7 @@ func Find(explicit string) string {
 }
 
 // Load reads a configuration: overrides (key path -> value, from flags) over environment variables over the file over
-// Default. The error is an *api.Error that lists all faults; it wraps fs.ErrNotExist when there is no file. Users and groups
+// Default. The error is an *api.Error that lists the faults; it wraps fs.ErrNotExist when there is no file. Users and groups
 // that this host lacks are none: an agent starts without the parts that need them. Check names them.
 func Load(file string, overrides map[string]string) (Config, error) {
 	text, err := readFile(file)
@@ -149,6 +149,7 @@ type reader struct {
 	places   map[string]*token.Position // key path -> where the file set it
 	sources  map[string]string          // key path -> the variable or flag that set it
 	spaces   oddspace.Lines             // of the file
+	deploy   *aliases                   // nil unless the file is a deploy file
 }
 
 func newReader() *reader {
@@ -203,13 +204,19 @@ func (r *reader) override(s setting, source, text string) {
 
 // check adds what is wrong with the settings, each with what set it. A value that could not be read is one fault, not two.
 func (r *reader) check(from origin) {
+	if r.stopped() { // the settings that were not read would count as missing
+		return
+	}
 	unread := map[string]bool{}
 	for _, f := range r.faults {
 		unread[f.Key] = f.Key != ""
 	}
 	k := check{from: from, written: r.places}
 	r.config.check(&k)
-	for _, f := range append(k.faults, r.config.unexpanded()...) {
+	if !k.stopped() {
+		k.faults = append(k.faults, r.config.unexpanded()...)
+	}
+	for _, f := range k.faults {
 		if !unread[f.Key] {
 			r.faults = append(r.faults, r.located(f))
 		}

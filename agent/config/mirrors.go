@@ -21,6 +21,9 @@ func (c *Config) checkMirrors(k *check, names map[string]string) {
 	}
 	k.triggers = c.Triggers
 	for i, m := range c.Mirrors {
+		if k.stopped() {
+			return
+		}
 		key := fmt.Sprintf("mirrors[%d]", i)
 		switch {
 		case m.File != "":
@@ -99,6 +102,9 @@ func (c *Config) OwnFiles() []string {
 func (c *Config) checkTriggers(k *check) {
 	names := map[string]string{}
 	for i, t := range c.Triggers {
+		if k.stopped() {
+			return
+		}
 		key := fmt.Sprintf("triggers[%d]", i)
 		prefix, err := record.CleanPrefix(t.Path)
 		covers := func(m MirrorConfig) bool { return spec.PrefixesOverlap(m.Prefix, prefix) }

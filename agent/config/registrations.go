@@ -13,6 +13,9 @@ func (c *Config) checkRegistrations(k *check) {
 	}
 	names, paths := map[string]string{}, map[string]string{}
 	for i := range c.Registrations {
+		if k.stopped() {
+			return
+		}
 		r, key := &c.Registrations[i], fmt.Sprintf("registrations[%d]", i)
 		k.entry(r, key)
 		for _, f := range r.UnknownPlaceholders() {

@@ -46,7 +46,7 @@ func ParseServices(text []byte) (groups []Group, faults Faults) {
 		}
 		return nil, r.faults
 	}
-	for it := m.MapRange(); it.Next(); {
+	for it := m.MapRange(); it.Next() && !r.stopped(); {
 		name := it.Key().GetToken().Value
 		switch {
 		case !strings.HasPrefix(name, "@"):

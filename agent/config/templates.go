@@ -12,6 +12,9 @@ import (
 func (c *Config) checkTemplates(k *check, names map[string]string) {
 	files := map[string]string{}
 	for i := range c.Templates {
+		if k.stopped() {
+			return
+		}
 		t, key := &c.Templates[i], fmt.Sprintf("templates[%d]", i)
 		k.entry(t, key)
 		if t.Destination != "" {

@@ -33,12 +33,12 @@ func (r *reader) document(text []byte) (body ast.Node) {
 	r.spaces = oddspace.Find(text)
 	file, err := nesting.ParseYAML(text)
 	if deep, ok := errors.AsType[*nesting.Error](err); ok {
-		r.faultAt(nil, Fault{Line: deep.Line, Column: 1, Message: nesting.Reason})
+		r.faultAt(nil, Fault{Line: deep.Line, Column: 1, Message: deep.Reason})
 		return nil
 	}
 	if y, ok := errors.AsType[yaml.Error](err); ok {
 		at, message := y.GetToken(), y.GetMessage()
-		if key := policyKeyAbove(at); key != nil { // a line that begins with @GROUP is not YAML
+		if key := policyKeyAbove(at); key != nil && r.deploy == nil { // a line that begins with @GROUP is not YAML
 			r.faultAt(key, Fault{Message: fmt.Sprintf("unknown field %q: %s", key.Value, wherePolicyGoes)})
 		} else if at != nil && strings.HasPrefix(strings.TrimSpace(at.Origin), "@") {
 			message += `: add quotes, as in "@web"`
@@ -51,7 +51,7 @@ func (r *reader) document(text []byte) (body ast.Node) {
 		return nil
 	}
 	for _, doc := range file.Docs {
-		if doc.Body == nil || doc.Body.Type() == ast.CommentType {
+		if doc.Body == nil || doc.Body.Type() == ast.CommentType || doc.Body.Type() == ast.DirectiveType {
 			continue
 		}
 		if body != nil {
@@ -83,8 +83,14 @@ func (r *reader) faultAt(t *token.Token, f Fault) {
 	r.faults = append(r.faults, f)
 }
 
+// stopped reports whether the rest of the file is left unread.
+func (r *reader) stopped() bool {
+	return r.faults.TooMany() || (r.deploy != nil && r.deploy.values >= maxValues)
+}
+
 // value reads one node into s. An empty value (key without anything) leaves the default.
 func (r *reader) value(n ast.Node, s setting) {
+	n = r.resolve(n)
 	if n == nil || n.Type() == ast.NullType {
 		return
 	}
@@ -117,21 +123,24 @@ func (r *reader) mapping(n ast.Node, s setting) {
 		r.fault(n, s.key, "want keys with values here, not %s", kindOf(n))
 		return
 	}
+	r.merge(m, s)
 	known := fields(s.value, s.key)
 	seen := map[string]bool{}
-	for it := m.MapRange(); it.Next(); {
+	for it := m.MapRange(); it.Next() && !r.stopped(); {
 		name := it.Key().String()
 		if t := it.Key().GetToken(); t != nil {
 			name = t.Value // without quotes
 		}
 		i := slices.IndexFunc(known, func(f setting) bool { return f.tag.Get("yaml") == name })
 		switch {
+		case r.deploy != nil && it.Key().IsMergeKey():
 		case i < 0:
 			r.unknown(it.Key(), name, s.value)
 		case seen[name]:
 			r.fault(it.Key(), "", "field %q is here twice", name)
 		default:
 			r.value(it.Value(), known[i])
+			r.checkNotEmpty(it.Key(), known[i])
 		}
 		// An empty list may stand before the real one: init writes `mirrors: []`, and people paste examples below it.
 		list, _ := it.Value().(*ast.SequenceNode)
@@ -217,16 +226,24 @@ func (r *reader) sequence(n ast.Node, s setting) {
 		r.fault(n, s.key, "want a list here, not %s", kindOf(n))
 		return
 	}
-	if s.value.Type().Elem().Kind() == reflect.Struct && len(in.Values) > maxEntries {
+	if s.value.Type() != words && len(in.Values) > maxEntries {
 		r.fault(n, s.key, "the list has more than %d entries", maxEntries)
 		return
 	}
 	list := reflect.MakeSlice(s.value.Type(), len(in.Values), len(in.Values))
 	for i, item := range in.Values {
-		if list.Index(i).Kind() == reflect.Struct {
-			setDefaults(list.Index(i))
+		if r.stopped() {
+			return
 		}
-		r.value(item, setting{key: fmt.Sprintf("%s[%d]", s.key, i), value: list.Index(i)})
+		entry := list.Index(i)
+		if entry.Kind() == reflect.Pointer {
+			entry.Set(reflect.New(entry.Type().Elem()))
+			entry = entry.Elem()
+		}
+		if entry.Kind() == reflect.Struct {
+			setDefaults(entry)
+		}
+		r.value(item, setting{key: fmt.Sprintf("%s[%d]", s.key, i), value: entry})
 	}
 	s.value.Set(list)
 }

@@ -24,11 +24,14 @@ type File struct {
 	definitions []Definition // in the order of the file, which is the order in which they start
 }
 
-// Parse reads the text of a file. The error lists all faults with their lines.
+// Parse reads the text of a file. The error lists the faults with their lines.
 func Parse(name string, text []byte) (f File, err error) {
 	groups, faults := config.ParseServices(text)
 	if len(groups) > maxGroups {
 		faults = append(faults, config.Fault{Message: fmt.Sprintf("%d groups, the limit is %d", len(groups), maxGroups)})
+	}
+	if faults.TooMany() {
+		return f, faults.ServicesErr(name)
 	}
 	f.groups = groups
 	for i := range groups {
@@ -88,9 +91,9 @@ func (f *File) For(name string, groups []string) (all []Definition, err error) {
 		case !other.equal(&d):
 			return nil, fmt.Errorf("%s of %s and %s of %s have the same name or files", other, other.group, &d, d.group)
 		}
-	}
-	if len(all) > maxServices {
-		return nil, fmt.Errorf("%d services, the limit is %d", len(all), maxServices)
+		if len(all) > maxServices {
+			return nil, fmt.Errorf("too many services, the limit is %d", maxServices)
+		}
 	}
 	if err := f.checkRegistrations(groups); err != nil {
 		return nil, err

@@ -17,12 +17,15 @@ const (
 )
 
 // Error says where a text exceeds the limit.
-type Error struct{ Line int }
+type Error struct {
+	Line   int
+	Reason string
+}
 
-// Reason is the message of an Error, without its line.
+// Reason is that of an Error for the depth.
 const Reason = "lists and names are nested too deeply, or a name is too long"
 
-func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, Reason) }
+func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Reason) }
 
 // word matches what comes next in HCL, its JSON or TOML: a gap, which is the first group, a text, a name, or one character.
 var word = lazyregexp.New(`(?s)\A(?:(\s+|#[^\n]*|//[^\n]*|/\*.*?(?:\*/|\z))|` +
@@ -75,7 +78,7 @@ func Check(text string) error {
 		assigns = false
 		total += path
 		if total > maxPaths || len(outer) > maxDepth {
-			return &Error{Line: 1 + strings.Count(text[:len(text)-len(rest)], "\n")}
+			return &Error{Line: 1 + strings.Count(text[:len(text)-len(rest)], "\n"), Reason: Reason}
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ func TestYAML(t *testing.T) {
 	list := "[" + strings.Repeat("1,", 10_000) + "]"
 	for _, text := range []string{
 		strings.Repeat("[", 10_000), strings.Repeat("{a: ", 10_000), strings.Repeat("- ", 10_000), strings.Repeat("? ", 10_000),
+		strings.Repeat("a: 1\n", maxKeys+1), strings.Repeat("a:\n- b: 1\n", maxKeys+1), strings.Repeat("? a\n", maxKeys+1),
 		strings.Repeat(`["]",`, 10_000), strings.Repeat("a: !t\n", 10_000),
 		long + ": " + list, long + ":\n" + strings.Repeat("- 1\n", 10_000), "? " + long + "\n: " + list, "&a " + long + ":\n  b: " + list,
 	} {
@@ -26,6 +27,7 @@ func TestYAML(t *testing.T) {
 	}
 	for _, text := range []string{
 		"mirrors:\n" + strings.Repeat("- prefix: /a\n  include: [a, b]\n  exclude:\n  - c\n", 2000),
+		strings.Repeat("a: 1\n", maxKeys), strings.Repeat("- a: 1\n  b: 1\n", maxKeys+1),
 		`{"mirrors": [` + strings.Repeat(`{"prefix": "/a", "include": ["a"]},`, 2000) + "{}]}",
 		"policy: |\n  " + strings.Repeat("[", 10_000) + "\nname: '" + long + "'\nbootstrap: " + list,
 	} {

@@ -28,6 +28,9 @@ func Closest(word string, candidates []string, prefix string) string {
 		bestDistance = 2
 	}
 	for _, c := range candidates {
+		if len(word) >= len(c)+bestDistance { // the distance of a long word takes long, and is at least the difference in length
+			continue
+		}
 		if d := distance(word, strings.TrimPrefix(c, prefix)); d < bestDistance {
 			best, bestDistance = c, d
 		}

@@ -91,7 +91,7 @@ func newComparison(env *cli.Env, name string) (*comparison, error) {
 // confirm takes the flag --yes for all directories.
 func (c *comparison) confirm(yes bool) {
 	for _, d := range c.Directories {
-		d.options.Yes = d.Yes || yes
+		d.options.Yes = bool(d.Yes) || yes
 	}
 }
 

@@ -1,20 +1,15 @@
 package deploycmd
 
 import (
-	"bytes"
-	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"syncagent/agent/api"
 	"syncagent/agent/batch"
+	"syncagent/agent/config"
 	"syncagent/agent/convert"
 	"syncagent/agent/importer"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -23,7 +18,6 @@ import (
 	"syncagent/internal/filter"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/git"
-	"syncagent/internal/text/lazyregexp"
 	"syncagent/internal/text/placeholder"
 )
 
@@ -47,15 +41,15 @@ type file struct {
 
 // directory is one `import --delete`.
 type directory struct {
-	Dir         string    `yaml:"dir"`
-	Prefix      string    `yaml:"prefix"`
-	RawInclude  yaml.Node `yaml:"include"` // tells an empty list from none
-	Include     []string  `yaml:"-"`
-	Exclude     []string  `yaml:"exclude"`
-	Mode        string    `yaml:"mode"`
-	FollowLinks bool      `yaml:"follow_links"`
-	MakePrivate bool      `yaml:"make_private"`
-	Yes         bool      `yaml:"yes"`
+	Dir    string `yaml:"dir"`
+	Prefix string `yaml:"prefix"`
+	// Commenting out the last pattern of Include must not select, and delete, all below the prefix.
+	Include     []string `yaml:"include" nonempty:"add a pattern, or remove the setting to select all below the prefix"`
+	Exclude     []string `yaml:"exclude"`
+	Mode        string   `yaml:"mode"`
+	FollowLinks truth    `yaml:"follow_links"`
+	MakePrivate truth    `yaml:"make_private"`
+	Yes         truth    `yaml:"yes"`
 
 	options   importer.Options
 	selection *filter.Filter
@@ -63,8 +57,21 @@ type directory struct {
 
 const fileHint = "the file has name, network, policy, services and directories; a directory has dir, prefix, include, exclude, mode, follow_links, make_private and yes"
 
-// goTypes matches where the parser names our types.
-var goTypes = lazyregexp.New(` (in type|into) \S*deploycmd\.\w+`)
+// truth is a switch, which may also be written in the words of YAML 1.1.
+type truth bool
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *truth) UnmarshalText(text []byte) error {
+	switch strings.ToLower(string(text)) {
+	case "true", "yes", "y", "on":
+		*t = true
+	case "false", "no", "n", "off":
+		*t = false
+	default:
+		return fmt.Errorf("want true or false, not %q", text)
+	}
+	return nil
+}
 
 // readFile reads a deploy file. If that names a network, all later calls of env fail at an agent of another.
 func readFile(env *cli.Env, name string) (*file, error) {
@@ -73,8 +80,11 @@ func readFile(env *cli.Env, name string) (*file, error) {
 		return nil, err
 	}
 	f := &file{name: name, checkouts: &git.Checkouts{}}
-	if err := cmp.Or(f.decode(text), f.complete()); err != nil {
-		return nil, api.Errorf(api.CodeBadConfig, "%s: %s", name, goTypes().ReplaceAllString(err.Error(), "")).WithHint(fileHint)
+	if err := f.decode(text); err != nil {
+		return nil, err
+	}
+	if err := f.complete(); err != nil {
+		return nil, api.Errorf(api.CodeBadConfig, "%s: %v", name, err).WithHint(fileHint)
 	}
 	if f.Network == "" {
 		return f, nil
@@ -82,25 +92,7 @@ func readFile(env *cli.Env, name string) (*file, error) {
 	return f, env.RequireNetwork(f.Network, name)
 }
 
-func (f *file) decode(text []byte) error {
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.KnownFields(true)
-	if err := d.Decode(f); err != nil && !errors.Is(err, io.EOF) {
-		return inOneLine(err)
-	}
-	if !errors.Is(d.Decode(&yaml.Node{}), io.EOF) {
-		return errors.New("it has more than one document")
-	}
-	return nil
-}
-
-// inOneLine joins the lines of a parser's error.
-func inOneLine(err error) error {
-	if wrong, ok := errors.AsType[*yaml.TypeError](err); ok {
-		return errors.New(strings.Join(wrong.Errors, "; "))
-	}
-	return err
-}
+func (f *file) decode(text []byte) error { return config.DecodeDeploy(f.name, text, f, fileHint) }
 
 // complete checks the decoded file.
 func (f *file) complete() error {
@@ -117,7 +109,7 @@ func (f *file) complete() error {
 	}
 	f.Policy, f.Services = f.beside(f.Policy), f.beside(f.Services)
 	for n, d := range f.Directories {
-		if d == nil || d.Dir == "" || d.Prefix == "" {
+		if d.Dir == "" || d.Prefix == "" {
 			return fmt.Errorf("directories[%d] needs dir and prefix", n)
 		}
 		d.Dir = f.beside(d.Dir)
@@ -151,7 +143,7 @@ func (d *directory) complete(checkouts *git.Checkouts) (err error) {
 	if record.Reserved(d.Prefix) || record.Covers(path.Dir(api.ServicesPrefix), d.Prefix) {
 		return fmt.Errorf("the prefix %s belongs to syncagent", d.Prefix)
 	}
-	if err := d.decodeInclude(); err != nil {
+	if err := filter.CheckSize(d.Include, d.Exclude); err != nil {
 		return err
 	}
 	d.selection, err = filter.New(d.Include, d.Exclude, d.Prefix, d.Dir)
@@ -161,24 +153,11 @@ func (d *directory) complete(checkouts *git.Checkouts) (err error) {
 	if d.Prefix == "/" && !batch.OwnOfImport(d.Prefix, d.Include).Spares(deployrecord.Root) {
 		return fmt.Errorf("include names %s, which belongs to syncagent", batch.OwnPrefix)
 	}
-	d.options = importer.Options{Delete: true, Yes: d.Yes, Include: d.Include, Exclude: d.Exclude, FollowLinks: d.FollowLinks, FollowsGit: true, Git: checkouts}
-	d.options.MakePrivate, d.options.Keep = d.MakePrivate, d.Mode == writer.KeepMode
+	d.options = importer.Options{Delete: true, Yes: bool(d.Yes), Include: d.Include, Exclude: d.Exclude, FollowsGit: true, Git: checkouts}
+	d.options.FollowLinks = bool(d.FollowLinks)
+	d.options.MakePrivate, d.options.Keep = bool(d.MakePrivate), d.Mode == writer.KeepMode
 	d.options.Mode, err = writer.ParseMode("mode", d.Mode)
 	return err
-}
-
-// decodeInclude refuses an empty list. Commenting out its last pattern would otherwise select, and delete, all below the prefix.
-func (d *directory) decodeInclude() error {
-	if d.RawInclude.IsZero() {
-		return nil
-	}
-	if err := d.RawInclude.Decode(&d.Include); err != nil {
-		return inOneLine(err)
-	}
-	if len(d.Include) == 0 {
-		return fmt.Errorf("line %d: include is empty; add a pattern, or remove the setting to select all below %s", d.RawInclude.Line, d.Prefix)
-	}
-	return nil
 }
 
 func (f *file) prefixes() (all []string) {
@@ -216,7 +195,7 @@ func (f *file) edited() bool {
 }
 
 func (d *directory) open() (convert.Dir, error) {
-	files, err := convert.OpenDir(d.Dir, d.FollowLinks)
+	files, err := convert.OpenDir(d.Dir, bool(d.FollowLinks))
 	if err != nil {
 		return files, cli.ReadFailure("directory", d.Dir, err)
 	}
