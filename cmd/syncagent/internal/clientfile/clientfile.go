@@ -60,7 +60,7 @@ func Peek(text []byte) (network string, isClient bool, err error) {
 		Network string    `yaml:"network"`
 		Servers yaml.Node `yaml:"servers"`
 	}
-	if yaml.Unmarshal(text, &top) != nil {
+	if checkKeys(text) != nil || yaml.Unmarshal(text, &top) != nil {
 		isClient = serversLine().Match(text)
 		line := networkLine().FindSubmatch(text)
 		if line == nil {
@@ -75,8 +75,28 @@ func Peek(text []byte) (network string, isClient bool, err error) {
 	return top.Network, isClient, nil
 }
 
+// maxKeys bounds a mapping. The decoder compares every pair of its keys, and reports each pair that is equal.
+const maxKeys = 50
+
+// checkKeys refuses a text that would take the decoder too long. It leaves errors of syntax to the decoder.
+func checkKeys(text []byte) error {
+	var top yaml.Node
+	_ = yaml.Unmarshal(text, &top) // a node is not decoded
+	for nodes := []*yaml.Node{&top}; len(nodes) > 0; nodes = nodes[1:] {
+		n := nodes[0]
+		if n.Kind == yaml.MappingNode && len(n.Content) > 2*maxKeys {
+			return fmt.Errorf("line %d: more than %d settings", n.Line, maxKeys)
+		}
+		nodes = append(nodes, n.Content...)
+	}
+	return nil
+}
+
 // Parse returns the client file that has this name and text.
 func Parse(name string, text []byte) (*File, error) {
+	if err := checkKeys(text); err != nil {
+		return nil, err
+	}
 	f := &File{}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
