@@ -18,7 +18,7 @@ const historyDepth = 20
 // Copy is what the store has at the path of a group. Hosts may have written there, so nothing counts without a signature.
 type Copy struct {
 	Exists  bool      // or did
-	Newest  *Signed   // that a present admin has signed; nil: none
+	Newest  *Signed   // that a present admin has signed; nil: none, or a file of a replaced admin has superseded it
 	Hidden  bool      // a later write has replaced or deleted it
 	History []Version // all that a present or replaced admin has signed, the last write first: hosts still run those
 }
@@ -40,6 +40,7 @@ func ReadCopy(ctx context.Context, env *Env, group string, network record.Networ
 		keys = slices.Concat(keys, handover.From)
 	}
 	everAdmins := acl.Pin(network, keys)
+	var replaced uint64 // the highest serial among the later writes whose key is no admin any more
 	for i, e := range r.GetEntries() {
 		c.Exists = true
 		s, invalid := ParseSigned(e.GetValue())
@@ -47,7 +48,12 @@ func ReadCopy(ctx context.Context, env *Env, group string, network record.Networ
 			continue
 		}
 		c.History = append(c.History, Version{s, e.GetVersion()})
-		if admins.Has(s.Admin) && (c.Newest == nil || s.Serial > c.Newest.Serial) {
+		if !admins.Has(s.Admin) {
+			replaced = max(replaced, s.Serial)
+			continue
+		}
+		superseded := s.Serial < replaced // hosts keep running the later file
+		if !superseded && (c.Newest == nil || s.Serial > c.Newest.Serial) {
 			c.Newest, c.Hidden = s, i > 0
 		}
 	}

@@ -108,11 +108,12 @@ func completeHandover(ctx context.Context, env *cli.Env, admin *signing.Admin, h
 	if err != nil {
 		env.Warn("cannot tell whether there is a services file, which a new key must sign again: %v", err)
 	}
-	if len(published) > 0 {
+	dropsKey := slices.ContainsFunc(h.From, func(key record.PublicKey) bool { return !admin.Admins.Has(key) })
+	if dropsKey && len(published) > 0 {
 		env.Note("new hosts refuse services that a replaced key has signed: run `syncagent services apply FILE` with a new key")
 	}
 	reportClosed(env, report.Closed, "a thief", "NEWKEY", false)
-	if slices.ContainsFunc(h.From, func(key record.PublicKey) bool { return !admin.Admins.Has(key) }) {
+	if dropsKey {
 		warnOfOpenInvitations(ctx, env)
 	}
 	unsigned := carryOrders(ctx, env, admin, args, o.From != "")

@@ -78,8 +78,7 @@ func openFile(ctx context.Context, env *cli.Env) (f openedFile, err error) {
 		f.Signed, f.groups, f.published = *s, p.groups, p
 		f.registrations = allRegistrations(s, services.HostsOf(policy))
 	case len(p.groups) > 0:
-		return f, api.Errorf(api.CodeNotFound, "no present admin has signed the services file").
-			WithHint("take it from `syncagent services show` on a host that runs it, and publish it with `syncagent services apply FILE`")
+		return f, unsignedError()
 	}
 	return f, nil
 }

@@ -21,12 +21,21 @@ func Show(ctx context.Context, env *cli.Env, _ []string) error {
 		return err
 	}
 	s := p.inForce(env)
+	if s == nil && len(p.groups) > 0 {
+		return unsignedError()
+	}
 	if s == nil {
 		return api.Errorf(api.CodeNotFound, "there are no services of groups that this host may read").WithHint("`syncagent services apply FILE` publishes them")
 	}
 	text := copyOf(s)
 	env.Show(map[string]any{"text": string(text), "serial": s.Serial, "admin": s.Admin.String()}, func() { fmt.Fprintf(env.Stdout, "%s", text) })
 	return nil
+}
+
+// unsignedError says that the store has a services file, but only hosts can tell whether they run it.
+func unsignedError() error {
+	return api.Errorf(api.CodeNotFound, "no present admin has signed the services file").
+		WithHint("take it from `syncagent services show` on a host that runs it, and publish it with `syncagent services apply FILE`")
 }
 
 // published is what the store has below api.ServicesPrefix.
