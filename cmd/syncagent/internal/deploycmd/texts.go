@@ -94,6 +94,9 @@ func (c *comparison) compareServices(ctx context.Context, env *cli.Env, o policy
 		return nil
 	}
 	run := servicesedit.Run{Policy: c.policy, Supplied: c.prefixes(), Unseen: c.defers(api.ServicesPrefix), AgentRule: c.agentRule}
+	if c.records.latest.Run != "" {
+		run.Deployed = &c.records.latest.Files.Services
+	}
 	c.services, err = servicesedit.NewPlan(ctx, env, c.Services, run)
 	if err != nil {
 		return needsRead(err, api.ServicesPrefix)

@@ -97,6 +97,9 @@ func prepare(ctx context.Context, env *cli.Env, name string, o Options) (*releas
 	if err := c.file.CheckNested(ctx, env.Services(), c.name, c.policy); err != nil {
 		return nil, err
 	}
+	if o.planned != nil {
+		c.deployed = o.planned.deployed
+	}
 	if !o.Overwrite {
 		if err := c.refuseOutdated(); err != nil {
 			return nil, err
@@ -140,6 +143,8 @@ type comparison struct {
 	running runningFiles
 	groups  []string // that get a copy
 	rules   []string // that the policy lacks
+
+	deployed *edition.Stamp // see Run.Deployed
 }
 
 // compare reads a file, and checks it against the policy of which next tells. See missingRules for agentRule.
@@ -200,10 +205,6 @@ func askPresent(ctx context.Context, env *cli.Env) (p published, r runningFiles,
 // isPublished reports whether every group has a valid copy with the text of the file.
 func (c *comparison) isPublished() bool {
 	return c.written.repeats(c.before.newest) && len(c.before.wrong) == 0 && len(c.before.groups) == len(c.groups)
-}
-
-func (c *comparison) refuseOutdated() error {
-	return refuseOutdated(c.name, c.written, &c.file, c.before, c.running)
 }
 
 // warn prints what the file changes, and its likely mistakes. It reports whether anything changes.

@@ -73,22 +73,35 @@ func (s source) lastSeen(files []*services.Signed) (seen *services.Signed) {
 	return seen
 }
 
+// continuesDeploy reports whether the source follows the file in force, although it was saved from another fleet. Editions are numbered
+// by time, so a later one is no outdated checkout. And the fleet has nothing to lose if its file came from the repository: it was applied
+// from a file, or the last deploy found it there, with the stamp deployed.
+func (s source) continuesDeploy(inForce *services.Signed, deployed edition.Stamp) bool {
+	isLater := s.parent == 0 && s.edition > edition.Of(inForce.Text)
+	fromRepository := deployed.Serial == inForce.Serial || edition.LastApplied(editionText(inForce)).Serial == inForce.Serial
+	return isLater && fromRepository
+}
+
 // refuseOutdated fails if a file would undo changes that it has not seen. The changes of a file that hosts have refused do not count:
 // its repair has to undo them.
-func refuseOutdated(name string, s source, file *services.File, before published, running runningFiles) error {
+func (c *comparison) refuseOutdated() error {
+	s, running := c.written, c.running
 	now := running.accepted()
 	if now == nil || s.repeats(running.newest) {
 		return nil
 	}
-	seen := s.lastSeen(append(before.history(), running.newest))
+	seen := s.lastSeen(append(c.before.history(), running.newest))
 	if seen.Same(running.newest) {
 		return nil
 	}
-	undone := undoneBy(file, seen, now)
+	if seen == nil && c.deployed != nil && s.continuesDeploy(running.newest, *c.deployed) {
+		return nil
+	}
+	undone := undoneBy(&c.file, seen, now)
 	if len(undone) == 0 {
 		return nil
 	}
-	what := name + " was not made from the services file in force, and would undo these changes"
+	what := c.name + " was not made from the services file in force, and would undo these changes"
 	return api.Errorf(api.CodePrecondition, "%s", cli.Listed(what, undone)).
 		WithHint("repeat your edit in a fresh copy from `syncagent services show`; --overwrite undoes these changes")
 }

@@ -13,6 +13,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/writer"
+	"syncagent/internal/edition"
 	"syncagent/internal/record"
 	"syncagent/sync/spec"
 )
@@ -57,6 +58,7 @@ type Run struct {
 	Unseen    bool             // the caller may read the file in force only under the new policy
 	AgentRule bool             // the policy may get a rule by which the agent's host publishes the file
 	Undo      *Undoing         // in place of the named file; may be nil
+	Deployed  *edition.Stamp   // of the services file, in the last record of the deploy file; nil: it has no record
 }
 
 // NewPlan compares a file with the one in force.
@@ -70,6 +72,7 @@ func NewPlan(ctx context.Context, env *cli.Env, name string, run Run) (*Plan, er
 	if err != nil {
 		return nil, err
 	}
+	c.deployed = run.Deployed
 	p := &Plan{run: run, compared: c, versions: versions, Differs: !c.isPublished() && len(c.groups) > 0, Refused: c.running.refused}
 	p.Reloads = reloads(c.running, c.policy, &c.file)
 	newPolicy := run.Policy != nil && run.Policy.Differs // it may take away what the services need
