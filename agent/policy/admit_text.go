@@ -126,6 +126,8 @@ func admitOne(p *inforce.Policy, text []byte, id acl.Identity, groups []string, 
 		if err != nil || !o.GroupGiven {
 			return text, err
 		}
+	case taken && o.GroupGiven: // `join` prints --group for every host
+		hint = fmt.Sprintf("if %s was installed anew, give --replace in place of --group: it gets its name and groups back, and what it wrote stays", id.Alias)
 	case taken:
 		hint = fmt.Sprintf("if %s was installed anew, add --replace: it gets its name back, and what it wrote stays", id.Alias)
 	}

@@ -38,3 +38,23 @@ func SignerName(log []LoggedText, text *acl.Signed, signer record.PublicKey) str
 	}
 	return name
 }
+
+// noteAdminsPutOut looks for admin keys among those that the text revokes or retires.
+func (p *change) noteAdminsPutOut() {
+	if p.now == nil {
+		return
+	}
+	added := p.now.File.Lacks(p.next)
+	for _, line := range added.Revoked {
+		p.noteIfAdmin(line.Key)
+	}
+	for _, line := range added.Retired {
+		p.noteIfAdmin(line.Key)
+	}
+}
+
+func (p *change) noteIfAdmin(key record.PublicKey) {
+	if p.admins.Has(key) {
+		p.StaysAdmin = cmp.Or(p.now.All.AuthorName(key), key.String())
+	}
+}

@@ -155,6 +155,7 @@ func (p *change) adopt(ctx context.Context, text []byte) error {
 		return err
 	}
 	p.warnOfInheritedRules(ctx)
+	p.noteAdminsPutOut()
 	return nil
 }
 

@@ -22,7 +22,7 @@ type Report struct {
 	Unseen    bool             // a host that loses its place may have more registrations, which the agent or the caller may not read
 	Closed    []acl.Invitation // retired by the text, because a host that it puts out could return by them
 
-	StaysAdmin bool // the key that Revoke or Retire means is also an admin key, which no policy ends
+	StaysAdmin string // the name of a key that the change revokes or retires, and that is also an admin key, which no policy ends
 
 	// Each of these comes from one edit.
 	Invitation string // the name that Invite has chosen

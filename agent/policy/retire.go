@@ -24,7 +24,7 @@ func (r Retire) text(ctx context.Context, p *change) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.StaysAdmin = p.admins.Has(key)
+	p.noteIfAdmin(key)
 	if !p.now.Live(key) {
 		p.alreadyOut = key
 	}

@@ -42,7 +42,8 @@ func (r Revoke) text(ctx context.Context, p *change) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Revoked, p.StaysAdmin = target, p.admins.Has(target.Key)
+	p.Revoked = target
+	p.noteIfAdmin(target.Key)
 	if target.Already {
 		p.alreadyOut = target.Key
 	}

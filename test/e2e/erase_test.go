@@ -279,7 +279,7 @@ func TestG16_HostThatWasOffErasesAfterAHandover(t *testing.T) {
 
 	key := filepath.Join(a.Dir, "new.key")
 	a.Must("id", "new", "--out", key)
-	if _, errs, code := a.Run("acl", "handover", key, "--cut-off"); (code != 0 && code != 7) || !strings.Contains(errs, "signed 1 order") { // 7 if b has shown that it can follow
+	if _, errs, code := a.Run("acl", "handover", key, "--cut-off"); code != 7 || !strings.Contains(errs, "signed 1 order") { // no other host has the handover yet
 		t.Fatalf("handover: exit code %d\n%s", code, errs)
 	}
 	b.Start()

@@ -316,7 +316,7 @@ func TestRecoveryOfHostsWithNarrowRights(t *testing.T) {
 			t.Errorf("all hosts are lost, with the backup of %s: %v", maker, err)
 		}
 	}
-	if err := n.do("", "web5 soon: syncagent ls --count / | grep -x 4\nweb5: syncagent acl retire web2"+withKey); err != nil {
+	if err := n.do("", "web5 soon: syncagent ls --count / | grep -x 4\nweb5: syncagent acl retire web2"+withKey+reachesNobody); err != nil {
 		t.Error(err)
 	}
 }

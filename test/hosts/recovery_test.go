@@ -6,6 +6,12 @@ import (
 	"filippo.io/age"
 )
 
+// reachesNobody follows a change of the policy on a host whose other members are lost.
+const reachesNobody = " 2>said || grep 'on this host only' said"
+
+// unconfirmed lets the command that ends with these words reach nobody.
+func unconfirmed(end string) map[string]string { return map[string]string{end: end + reachesNobody} }
+
 func TestRecovery(t *testing.T) {
 	key, err := age.GenerateHybridIdentity() // its recipient is too long for a line of cron
 	if err != nil {
@@ -29,12 +35,15 @@ func TestRecovery(t *testing.T) {
 			then: "web2: syncagent id | grep -F -f name; syncagent get /config/a | grep kept\nweb1: syncagent put /ready again --wait all",
 		},
 		example{
-			begins: "web1$ install",
+			begins: "web1$ install", with: unconfirmed("--replace" + withKey),
 			before: "web1: mkdir /safe; cp /etc/syncagent/admin.key /safe/; cp /var/backups/syncagent /safe/backup\n" +
 				"lab: cp -a /mnt/web1/root/safe /mnt/web4/root/\nweb1: " + lost + "\nweb2: " + lost,
 			then: "web2: " + startsFromFile + "\nweb2: syncagent get /config/a | grep kept\nweb1: syncagent acl admit web2 --replace -y" + withKey + "; syncagent put /ready again --wait all",
 		},
-		example{begins: "web4$ syncagent restore-backup", before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /config/a | grep kept"},
+		example{
+			begins: "web4$ syncagent restore-backup", with: unconfirmed("retire web2" + withKey),
+			before: "web1: " + lost + "\nweb2: " + lost, then: "web4: syncagent get /config/a | grep kept",
+		},
 		example{
 			begins: "syncagent acl show >", on: "web1", then: "web1: syncagent get /config/a | grep kept; syncagent get /certs/web/tls.key | grep new",
 			with: map[string]string{"syncagent acl show > /etc/syncagent/policy.txt": ":"}, // web1 has joined by a token

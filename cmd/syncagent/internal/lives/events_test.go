@@ -371,7 +371,7 @@ func (l *life) toNewKeys(at *host, flags ...string) (files, ids []string) {
 	_, safeID := l.newKey(at)
 	r := at.try(append([]string{"acl", "handover", first, secondID, safeID, "--admin-key", l.admins[0], "--admin-key", l.admins[1]}, flags...)...)
 	l.t.Log(r)
-	if alone := r.code == cli.ExitReplicas && strings.Contains(r.stderr, "on this host only"); r.code != cli.ExitOK && !alone {
+	if r.code != cli.ExitOK && !l.rightlyUnconfirmed(at, r) {
 		l.t.Fatal("the admins cannot hand over")
 	}
 	l.heard(r.stderr)

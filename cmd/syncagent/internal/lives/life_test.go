@@ -38,6 +38,7 @@ type life struct {
 	dice    *rand.Rand
 	dir     string
 	network *wire.Network
+	cuts    map[wire.Link]bool // of the network
 
 	kinds       []event // that can happen
 	deck        []event // that have not had their turn
@@ -147,7 +148,8 @@ func (l *life) trySign(at *host, args ...string) result {
 	l.t.Helper()
 	r := at.try(slices.Concat(args, []string{"--admin-key", pick(l, l.admins), at.socket()})...)
 	l.t.Log(r)
-	if r.code == cli.ExitReplicas { // it is in force here, and the admin keeps the agent running
+	onlyAdds := args[0] != "acl" || args[1] == "invite" || (args[1] == "admit" && !slices.Contains(args, "--replace"))
+	if !onlyAdds && l.rightlyUnconfirmed(at, r) { // the admin keeps the agent running
 		r.code = cli.ExitOK
 	}
 	if r.code == cli.ExitPartly && strings.Contains(r.stderr, "may be registrations") { // it is in force, and no host here registers
@@ -157,6 +159,17 @@ func (l *life) trySign(at *host, args ...string) result {
 		l.heard(r.stderr)
 	}
 	return r
+}
+
+// rightlyUnconfirmed reports whether a change has failed because it is in force on one host only, which reaches no member that remains.
+func (l *life) rightlyUnconfirmed(at *host, r result) bool {
+	if r.code != cli.ExitReplicas || !strings.Contains(r.stderr, "on this host only") {
+		return false
+	}
+	members := at.look("hosts").stdout
+	return !slices.ContainsFunc(l.live(), func(h *host) bool {
+		return h != at && !l.cuts[wire.Link{From: at.place, To: h.place}] && strings.Contains(members, `"peer_id":"`+h.key+`"`)
+	})
 }
 
 // sign is trySign for a command that must succeed.
@@ -212,7 +225,8 @@ func (l *life) cut(some []*host, but *host) {
 			}
 		}
 	}
+	l.cuts = links
 	l.network.Set(links, 0)
 }
 
-func (l *life) heal() { l.network.Set(nil, 0) }
+func (l *life) heal() { l.cut(nil, nil) }

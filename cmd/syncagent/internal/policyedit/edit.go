@@ -37,18 +37,22 @@ func Edit(ctx context.Context, env *cli.Env, _ []string, o ApplyOptions) error {
 	}
 	ctx, stop := d.Edit(ctx)
 	defer stop()
-	var unconfirmed error // the text is in force, so its draft can go
+	var incomplete error // the text is in force, so its draft can go
 	_, err = d.Save(ctx, func() error {
 		file, err := o.readFile(env, d.File)
 		if err != nil {
 			return err
 		}
-		_, err = o.applyFile(ctx, env, file, run{checkBase: stillOpened})
-		if api.CodeOf(err) == api.CodeReplicas {
-			unconfirmed = api.ErrorOf(err).WithHint("keep this agent running; `%s` succeeds once another member has the policy", repeatPolicy)
-			return nil
+		out, err := o.applyFile(ctx, env, file, run{checkBase: stillOpened})
+		switch code := api.CodeOf(err); {
+		case code == api.CodeReplicas:
+			incomplete = api.ErrorOf(err).WithHint("keep this agent running; `%s` succeeds once another member has the policy", repeatPolicy)
+		case code == "partly" && out.signed != nil:
+			incomplete = err
+		default:
+			return err
 		}
-		return err
+		return nil
 	})
-	return cmp.Or(err, unconfirmed)
+	return cmp.Or(err, incomplete)
 }

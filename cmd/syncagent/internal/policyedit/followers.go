@@ -26,6 +26,8 @@ type followers struct {
 	pending []string // will, when the policy arrives
 	silent  []string // did not answer, but have shown that their release can follow
 	unable  []string // with the reason
+
+	mayLag bool // a host that did not answer may be running with the earlier keys
 }
 
 // sortFollowers judges each host as the host itself would: by the keys that it trusts and the chain of handovers.
@@ -35,6 +37,7 @@ func sortFollowers(hosts []*apiv1.Host, network *signing.Network) (f followers) 
 		trusted, _ := acl.ParsePeerIDs(h.GetReport().GetAdmins()) // a host that says nonsense cannot follow either
 		now := acl.Pin(network.ID, trusted)
 		then, _ := now.Follow(network.Chain())
+		f.mayLag = f.mayLag || (!answers(h) && member{Host: h}.mayRun(false)) // one that was never met needs --cut-off, which gives it up
 		switch {
 		case !answers(h) && h.GetFollowsHandovers():
 			f.silent = append(f.silent, h.GetName())
@@ -132,7 +135,7 @@ func awaitFollowers(ctx context.Context, env *cli.Env, network *signing.Network,
 	case allCould && len(f.unable) > 0:
 		return api.Errorf(api.CodePrecondition, "the handover is in force here, but not all hosts can follow it: another one may have been made at the same time").
 			WithHint("`syncagent acl handover` shows whom each host trusts")
-	case len(f.done) < 2 && len(f.silent)+len(f.pending) > 0:
+	case len(f.done) < 2 && (f.mayLag || len(f.pending) > 0):
 		return api.Errorf(api.CodeReplicas, "the handover is in force on this host only: the others still trust the earlier keys").WithHint(hintRepeat)
 	case len(f.pending) > 0:
 		return api.Errorf(api.CodeTimeout, "%s", cli.Listed("the handover is in force here, but these hosts have not followed yet", f.pending)).

@@ -172,6 +172,10 @@ func (plan *Plan) apply(ctx context.Context, env *cli.Env, file policy.File, bas
 		plan.signed = out.signed
 		plan.unseen = plan.unseen || out.Unseen
 	}
+	if out.signed != nil && out.StaysAdmin != "" { // a commit cannot hand the network over
+		env.Warn(stillAdmin, out.StaysAdmin)
+		env.Hint(hintStillAdmin)
+	}
 	return err
 }
 

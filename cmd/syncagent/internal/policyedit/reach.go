@@ -52,9 +52,10 @@ func (m member) dialling() bool {
 }
 
 // mayRun reports whether the member may be running with an earlier policy. That is not so for an invited host that has said that it
-// stops, nor for a host that was admitted and never started: an agent that has met a member has spread its address or its heartbeat.
-func (m member) mayRun() bool {
-	hasRun := m.peer.GetAddr() != "" || m.GetFollowsHandovers() || m.GetLastHeard() != nil || len(m.GetInvitations()) > 0
+// stops, nor for a host that was admitted and never started. An agent that has met a member has spread its address or its heartbeat, but
+// this agent may lack both for a member that is older than its store.
+func (m member) mayRun(olderThanStore bool) bool {
+	hasRun := olderThanStore || m.peer.GetAddr() != "" || m.GetFollowsHandovers() || m.GetLastHeard() != nil || len(m.GetInvitations()) > 0
 	return m.reached() || (hasRun && !m.GetStopped())
 }
 
@@ -171,7 +172,7 @@ func untilLeft(open []member, confirmed int, waited time.Duration) bool {
 	if confirmed > 0 {
 		return whileReached(open, confirmed, waited)
 	}
-	return waited < revokeWait && slices.ContainsFunc(open, func(m member) bool { return m.reached() || (m.mayRun() && !m.paused) })
+	return waited < revokeWait && slices.ContainsFunc(open, func(m member) bool { return m.reached() || (!m.GetStopped() && !m.paused) })
 }
 
 const hintRepeat = "keep this agent running, and repeat the command until it succeeds. `syncagent hosts` shows which hosts are reached"
@@ -179,7 +180,7 @@ const hintRepeat = "keep this agent running, and repeat the command until it suc
 // reach is a change that a command has put in force on its agent, or has found in force there.
 type reach struct {
 	signed   []byte      // the text that the command has applied, or nil
-	before   *acl.Signed // the text that it has replaced; nil: the last one with other rules
+	before   *acl.Signed // the text that it has replaced; nil: those that other members may still have
 	onlyAdds bool        // the command takes no right away
 }
 
@@ -214,18 +215,31 @@ func (r reach) confirm(ctx context.Context, env *cli.Env) error {
 // mustLeave reports whether the change may take a right away that other members still grant. Open has all other members, or is empty if
 // the agent has not listed them.
 func (r reach) mustLeave(ctx context.Context, env *cli.Env, open []member) bool {
-	if r.onlyAdds || (len(open) > 0 && !slices.ContainsFunc(open, member.mayRun)) {
+	if r.onlyAdds {
 		return false
 	}
-	taken, err := policy.RestrictionSince(ctx, agent{env}, r.before)
-	if err != nil { // as when the caller has replaced its own key
-		return len(open) > 0 || r.before == nil || mayHaveOthers(r.before)
-	}
+	taken, err := policy.RestrictionSince(ctx, agent{env}, r.before, lastHeard(open))
 	remains := func(m member) bool {
 		key, _ := record.ParsePublicKey(m.GetPeerId()) // the zero key has not joined
-		return m.mayRun() && !taken.Joined[key]
+		return m.mayRun(taken.Earlier[key]) && !taken.Joined[key]
 	}
-	return taken.Any && (len(open) == 0 || slices.ContainsFunc(open, remains))
+	switch {
+	case err == nil && !taken.Any:
+		return false
+	case len(open) > 0:
+		return slices.ContainsFunc(open, remains)
+	}
+	return err == nil || r.before == nil || mayHaveOthers(r.before) // it fails if the caller has replaced its own key
+}
+
+// lastHeard returns the latest time at which one of the members that are away was connected, or zero if the agent knows none.
+func lastHeard(members []member) (last time.Time) {
+	for _, m := range members {
+		if at := m.GetLastHeard(); at != nil && at.AsTime().After(last) {
+			last = at.AsTime()
+		}
+	}
+	return last
 }
 
 // mayHaveOthers reports whether a text allows more than one member.

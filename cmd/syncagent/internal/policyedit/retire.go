@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"syncagent/agent/api"
 	"syncagent/agent/policy"
 	"syncagent/cmd/syncagent/internal/cli"
 )
@@ -25,15 +24,6 @@ func Retire(ctx context.Context, env *cli.Env, args []string, o RetireOptions) (
 			return err
 		}
 	}
-	out, err := run{consent: consent{yes: o.Loss.yes}}.apply(ctx, env, o.AdminKey, edit)
-	if err == nil && out.StaysAdmin {
-		return staysAdmin(edit.Who)
-	}
+	_, err = run{consent: consent{yes: o.Loss.yes}}.apply(ctx, env, o.AdminKey, edit)
 	return err
-}
-
-// staysAdmin ends the removal of an identity whose key is also an admin key.
-func staysAdmin(who string) error {
-	return api.Errorf("partly", "%s has lost its rights to values, but is still an admin key, and can take them back", who).
-		WithHint("remove it: `syncagent acl handover` with the keys that stay")
 }

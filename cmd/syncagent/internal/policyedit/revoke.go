@@ -40,8 +40,9 @@ type revocation struct {
 	edit policy.Revoke
 
 	// These are known once lockOut has succeeded. See policy.Report.
-	target             policy.Target
-	unseen, staysAdmin bool
+	target     policy.Target
+	unseen     bool
+	staysAdmin string
 }
 
 // Revoke locks a key out permanently.
@@ -68,8 +69,8 @@ func Revoke(ctx context.Context, env *cli.Env, args []string, o RevokeOptions) e
 	if err := r.lockOut(ctx, env, admin); err != nil || o.DryRun {
 		return err
 	}
-	if r.staysAdmin { // until that has changed, neither new secrets nor a review help
-		return staysAdmin(r.edit.Who)
+	if r.staysAdmin != "" { // until that has changed, neither new secrets nor a review help
+		return staysAdmin(r.staysAdmin)
 	}
 	env.Note("%s is revoked; replace all secrets that it could read", r.edit.Who)
 	if r.target.Client {

@@ -102,10 +102,23 @@ func (r run) conclude(ctx context.Context, env *cli.Env, base *policy.Base, out 
 	if err := change.confirm(ctx, env); err != nil {
 		return err
 	}
-	if out.Unseen {
+	switch {
+	case out.StaysAdmin != "":
+		return staysAdmin(out.StaysAdmin)
+	case out.Unseen:
 		return unseenError(ctx, env)
 	}
 	return nil
+}
+
+const (
+	stillAdmin     = "the key that was %s has lost its rights to values, but is still an admin key, and can sign any policy"
+	hintStillAdmin = "remove it: `syncagent acl handover` with the keys that stay"
+)
+
+// staysAdmin ends the removal of an identity whose key is also an admin key.
+func staysAdmin(name string) error {
+	return api.Errorf("partly", stillAdmin, name).WithHint(hintStillAdmin + "; then repeat this command")
 }
 
 // load returns what the change starts from, if the admin may build on it.
