@@ -19,7 +19,7 @@ import (
 // the others go into force, where a refusal would help nobody:
 //
 //   - Nobody watches a host that comes to the file later, and its own values may not exist yet.
-//   - A registration or a publishing mirror of the same file writes its values only once that file is in force.
+//   - A registration or a publishing mirror of the same file writes its values only once that file is in force; but see early.go.
 //   - A new template has no earlier file to go back to. The command that publishes it reports that it waits.
 
 // excuse says which services of a trial may wait for their values.
@@ -54,11 +54,17 @@ func (s *Signed) written() (prefixes []string) {
 		}
 	}
 	for i, prefix := range prefixes {
-		if fixed, _, varies := strings.Cut(prefix, "{"); varies { // such as {self} and {address}
-			prefixes[i] = path.Dir(fixed + "x")
-		}
+		prefixes[i] = fixedPart(prefix)
 	}
 	return prefixes
+}
+
+// fixedPart returns the prefix above the first placeholder of a path, such as {self} and {address}, or else the path.
+func fixedPart(pattern string) string {
+	if fixed, _, varies := strings.Cut(pattern, "{"); varies {
+		return path.Dir(fixed + "x")
+	}
+	return pattern
 }
 
 // covers reports whether a new or changed service of a trial waits for values.

@@ -132,6 +132,8 @@ func (h *host) try(ctx context.Context, s *Signed, groups []string) error {
 	if h.forced {
 		untried = nil
 	}
+	stopEarly := h.registerEarly(ctx, s, h.groupsAmong(groups), all)
+	defer stopEarly()
 	err = h.change(ctx, all, h.excuseFor(s), func() error {
 		if err := proveRegistrations(ctx, h.env, untried); err != nil {
 			return err
