@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -42,11 +43,22 @@ func askChanges(ctx context.Context, env *cli.Env, request *apiv1.ChangesRequest
 		all.paths, all.last = append(all.paths, r.GetPaths()...), r
 		return nil
 	})
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
+	if all.last == nil && lacksService(err) {
 		return nil, api.Errorf(api.CodeOldVersion, "this agent is too old to list changes").
 			WithHint("run the command on an upgraded host; here, `syncagent history` and `syncagent restore` work")
 	}
 	return all, err
+}
+
+// lacksService reports whether an agent does not know the service of a call. It then answers in plain HTTP, with 404 or 405. Connect has
+// no code for the latter.
+func lacksService(err error) bool {
+	answer, ok := errors.AsType[*connect.Error](err)
+	if !ok {
+		return false
+	}
+	plain := answer.Code() == connect.CodeUnknown && !connect.IsWireError(answer) && api.CodeOf(err) == api.CodeInternal
+	return plain || answer.Code() == connect.CodeUnimplemented
 }
 
 // change is a row of log, with its parts.
