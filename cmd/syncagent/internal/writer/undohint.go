@@ -42,10 +42,32 @@ func (w *Writer) undoHint(ctx context.Context, own bool) string {
 	for _, id := range ids[:min(len(ids), maxUndos)] {
 		hint += undoLine(id, quotedFlags)
 	}
+	for _, c := range w.refusedToo(short, ids) {
+		hint += "the cause may be a change by " + api.ChangeAuthor(c) + ", which is refused too: syncagent undo " + shell.Quote(api.ChangeID(c.GetId())) + quotedFlags + "\n"
+	}
 	if len(ids) == 0 || len(ids) > maxUndos {
 		hint += "`syncagent log` lists the changes, and `syncagent undo ID` takes one back\n"
 	}
 	return hint
+}
+
+// refusedToo returns the changes before these that the same hosts refuse. A mirror tests its files together, so one bad value holds up
+// all later ones. Its prefix is not known here, so this looks below the first name of the scope.
+func (w *Writer) refusedToo(ctx context.Context, ids []string) (earlier []*apiv1.LoggedChange) {
+	top, _, _ := strings.Cut(strings.TrimPrefix(w.scope, "/"), "/")
+	var hosts []string
+	request := &apiv1.ChangesRequest{Prefix: "/" + top, Results: true}
+	_ = cli.Receive(ctx, w.env, w.env.Agent().Changes.Log, request, func(r *apiv1.ChangesResponse) error { // it is only a hint
+		c := r.GetChange()
+		switch refusers := c.GetResult().GetRefusedBy(); {
+		case slices.Contains(ids, c.GetId()):
+			hosts = append(hosts, refusers...)
+		case slices.ContainsFunc(refusers, func(host string) bool { return slices.Contains(hosts, host) }):
+			earlier = append(earlier, c)
+		}
+		return nil
+	})
+	return earlier[:min(len(earlier), maxUndos)]
 }
 
 // UndoHint returns a line with the command that takes back one write, which is given by its version.
