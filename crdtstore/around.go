@@ -62,6 +62,9 @@ func (n *Snapshot) Around(path string, own []record.Version) (a Around, err erro
 	if err != nil {
 		return a, err
 	}
+	if a.Before.Size < 0 && !a.Before.Erased && !slices.Contains(own, slots[0].Version) { // renewals soon push it out of the history
+		a.BeforeIsOwn = n.holdsOwn(slots[0])
+	}
 	a.After, err = n.awaitedItem(path, after, true)
 	if err != nil {
 		return a, err
@@ -86,12 +89,17 @@ func (n *Snapshot) itemBelow(path string, slots []*view.Slot, first int) (_ Item
 	if lost, err := n.mayLack(moment, below, slots[:first+1]); lost || err != nil {
 		return Item{Path: path, Size: -1}, false, err
 	}
-	if below != nil && below.Holds() {
-		c, err := below.Read(n.read)
-		own = err == nil && n.isOwn(below, c)
-	}
 	item, err := n.awaitedItem(path, below, true)
-	return item, own, err
+	return item, n.holdsOwn(below), err
+}
+
+// holdsOwn reports whether a slot, which may be nil, is known to hold a write of syncagent itself.
+func (n *Snapshot) holdsOwn(s *view.Slot) bool {
+	if s == nil || !s.Holds() {
+		return false
+	}
+	c, err := s.Read(n.read)
+	return err == nil && n.isOwn(s, c)
 }
 
 // awaitedItem is pastItem that also says whether a missing entry is being fetched.

@@ -143,6 +143,15 @@ func (n *Snapshot) FindWrites(ctx context.Context, wanted func(record.ID) bool) 
 		if !s.InHistory() || !n.policy.Allowed(s.Author, s.Tags, s.Version) || !n.rules().Due(s.Version) {
 			continue
 		}
+		if !s.Has() && !s.Erased {
+			all, err := n.slots(ref.Path)
+			if err != nil {
+				return nil, err
+			}
+			if n.holdsOwn(all[0]) { // a host has taken the path back, and its renewals have pushed the version out of the history
+				continue
+			}
+		}
 		if len(found) == 0 || found[len(found)-1].Version.Write != s.Version.Write {
 			found = append(found, Logged{Version: record.Version{HLC: s.Version.HLC, Write: s.Version.Write}, Author: s.Author})
 		}

@@ -92,6 +92,7 @@ func (u *undo) checkWhole() error {
 	}
 	for _, p := range c.values {
 		switch before := p.GetBefore(); {
+		case isLeftToHost(p):
 		case before.GetAwaited():
 			return api.Errorf(api.CodeNotArrived, "the earlier value of %s has not arrived", before.GetPath()).WithHint("%s", api.CodeNotArrived.Hint())
 		case before.GetErased():
@@ -112,7 +113,8 @@ const maxCommands = 10
 func (u *undo) byHand() string {
 	c := u.change
 	var commands []string
-	for _, p := range c.values[:min(len(c.values), maxCommands)] {
+	values := slices.DeleteFunc(slices.Clone(c.values), isLeftToHost)
+	for _, p := range values[:min(len(values), maxCommands)] {
 		quotedPath := shell.Quote(p.GetAfter().GetPath())
 		switch before := p.GetBefore(); {
 		case before.GetDropped():
@@ -123,7 +125,7 @@ func (u *undo) byHand() string {
 			commands = append(commands, "syncagent restore "+quotedPath+" "+shell.Quote(cli.ShortVersion(before.GetVersion()))+u.quotedFlags)
 		}
 	}
-	if len(c.values) > maxCommands {
+	if len(values) > maxCommands {
 		commands = append(commands, "and so on, for the paths of `syncagent log "+shell.Quote(c.shortID())+"`")
 	}
 	if c.services != nil {

@@ -25,7 +25,7 @@ type undoValues struct {
 
 	steps   []*apiv1.LoggedPath // the paths to write
 	back    []*apiv1.LoggedPath // those that need no write
-	own     []string            // deleted registrations and locks, which stay deleted
+	own     []string            // registrations and locks, which stay as they are
 	written []string            // the paths that this run has written, and that no step has waited for
 }
 
@@ -36,6 +36,8 @@ func (v *undoValues) plan(paths []*apiv1.LoggedPath, l *later) (clashes []clash)
 		inTheWay := slices.IndexFunc(p.GetLater(), func(e *apiv1.Entry) bool { return l.counts(idOf(e.GetVersion())) })
 		isBack := p.GetIsBefore() || (now.GetDeleted() && target(p).GetDeleted()) // the record of an undo alone proves nothing
 		switch {
+		case isLeftToHost(p):
+			v.own = append(v.own, at)
 		case inTheWay >= 0 && isBack && l.isUndo(idOf(p.GetLater()[inTheWay].GetVersion())):
 			v.back = append(v.back, p)
 		case inTheWay >= 0:
@@ -51,6 +53,12 @@ func (v *undoValues) plan(paths []*apiv1.LoggedPath, l *later) (clashes []clash)
 		}
 	}
 	return clashes
+}
+
+// isLeftToHost reports whether a change has deleted a registration or a lock, or has replaced one that its host has written again. There
+// is nothing to write, so neither the renewals since then nor the end of their history stand in the way.
+func isLeftToHost(p *apiv1.LoggedPath) bool {
+	return p.GetBeforeIsOwn() && (p.GetAfter().GetDeleted() || (len(p.GetLater()) > 0 && newest(p).GetRegistration()))
 }
 
 // target returns the version that a path gets, which is deleted if its earlier value has expired, or must not return.
@@ -89,7 +97,7 @@ func (v *undoValues) print(ctx context.Context, out *planPrinter) error {
 // check runs the guards of restore.
 func (v *undoValues) check(ctx context.Context, env *cli.Env) error {
 	if len(v.own) > 0 && len(v.steps)+len(v.back) == 0 {
-		return api.Errorf(api.CodePrecondition, "the change has deleted only registrations or locks").
+		return api.Errorf(api.CodePrecondition, "the change has touched only registrations or locks").
 			WithHint("a running host writes its own again; `syncagent status` there shows them")
 	}
 	for _, p := range v.steps {
