@@ -172,7 +172,8 @@ func (q question) concerns(f *namedFile) bool {
 	if f.Kind == progress.FaultRemoval { // if there is a value again, the mirror has not seen it yet
 		return !q.visible
 	}
-	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && !f.Missing
+	// A file also counts as missing from the rename of the new value until the journal has it, and the fault lasts longer than that.
+	ofRemoval := f.Kind != progress.FaultMirror && !f.Version.IsZero() && (!f.Missing || !f.IsTemplate())
 	replaced := q.visible && (q.rollouts || !f.IsTemplate())
 	return !ofRemoval || !replaced
 }

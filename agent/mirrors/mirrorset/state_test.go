@@ -94,6 +94,11 @@ func TestRefusedRemovalDoesNotFailTheValueThatRestoresIt(t *testing.T) {
 		if got := stageOf(&namedFile{File: f, Mode: api.ModeTemplate}, q); got.Fault.IsZero() {
 			t.Errorf("restored %v: the fault of a template is lost", restored)
 		}
+		renamed := f
+		renamed.Missing = true // the file of the new value is in place, and the journal is about to record it
+		if got := stageOf(&namedFile{File: renamed}, q); got.Stage != progress.StageNone || (got.Fault.IsZero()) != restored {
+			t.Errorf("restored %v, during the rename: %+v", restored, got)
+		}
 	}
 }
 
