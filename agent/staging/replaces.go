@@ -19,11 +19,21 @@ func (n *View) Version(path string, v record.Version) (crdtstore.Item, error) {
 // that value already has then never taken the version below, as after a stopped change and its undo, and has nothing to reload.
 func (n *View) replacesOther(item *crdtstore.Item) bool {
 	below, err := n.Before(item.Path, item.Version)
-	if err != nil || below.Size < 0 || below.Damaged {
+	switch {
+	case item.Reload, err != nil, below.Size < 0, below.Damaged:
+		return false
+	case below.Deleted:
+		return below.Expires.IsZero()
+	case !sameBytes(&below, item):
+		return true
+	case below.Mode == item.Mode:
 		return false
 	}
-	if below.Deleted {
-		return below.Expires.IsZero()
-	}
-	return below.Mode != item.Mode || !bytes.Equal(below.Value, item.Value) || !slices.Equal(below.Chunks, item.Chunks)
+	// Two stored modes can give a file the same one, so the mirror may have the version below. Only the way back repeats anything.
+	earlier, err := n.Before(item.Path, below.Version)
+	return err == nil && earlier.Size >= 0 && !earlier.Deleted && earlier.Mode == item.Mode && sameBytes(&earlier, item)
+}
+
+func sameBytes(a, b *crdtstore.Item) bool {
+	return bytes.Equal(a.Value, b.Value) && slices.Equal(a.Chunks, b.Chunks)
 }

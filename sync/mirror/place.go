@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/test/fault"
 	"syncagent/sync/mirror/internal/fsys"
@@ -217,7 +218,7 @@ func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial boo
 		if err != nil {
 			return pl.todo.fail(i.Path, err)
 		}
-		repeats := f.Repeats && got.base.Hash == i.Base.Hash // not if an edit has brought the content
+		repeats := f.Repeats && got.base.Hash == i.Base.Hash && !pl.commandFailed(i.Path) // not if an edit has brought the content
 		got.seen = (repeats || i.WasThere() || i.Base.OutlastsReload(f.Version)) && got.temp == ""
 		files = append(files, got)
 		return nil
@@ -228,6 +229,12 @@ func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial boo
 		return nil, errors.Join(err, pl.dir.discard(files))
 	}
 	return pl.dropIncompleteWrites(files, gone)
+}
+
+// commandFailed reports whether a command has failed for the file as it is. Without another run, its next version would count as passed.
+func (pl *placer) commandFailed(path string) bool {
+	_, _, _, verdict := pl.j.Progress(path)
+	return verdict.Result == progress.ResultRefused
 }
 
 // dropUnsynced returns the files that could be synced to disk.
