@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"bytes"
 	"encoding/hex"
 	"slices"
 	"time"
@@ -94,6 +95,7 @@ type grouper struct {
 	authors map[record.Version]record.PublicKey  // of the writes that have come
 	alone   map[signedBy[record.Version]]*Change // the writes that no record has named so far
 	oldest  record.HLC                           // of all claims
+	claimed map[record.ID]bool                   // the policies that belong to a run
 
 	visible, paths int // the changes that match, and their paths
 	historyEnds    time.Time
@@ -103,7 +105,7 @@ func (l *Log) newGrouper(prefix string, own bool) *grouper {
 	return &grouper{
 		Log: l, prefix: prefix, own: own, oldest: ^record.HLC(0), runs: map[signedBy[string]]*Change{},
 		claims: map[signedBy[record.Version]]*Change{}, authors: map[record.Version]record.PublicKey{},
-		alone: map[signedBy[record.Version]]*Change{},
+		alone: map[signedBy[record.Version]]*Change{}, claimed: map[record.ID]bool{},
 	}
 }
 
@@ -215,11 +217,37 @@ func (g *grouper) addUnread(c *Change, u crdtstore.Unread) {
 	}
 }
 
+func (g *grouper) listsPolicies() bool { return g.SeesPolicies && g.prefix == "/" }
+
+// findEarlierClaims notes the policies of the runs that are too old for a listing. A policy has the time of its arrival, so on a host
+// that was off or has joined late, it would otherwise be a row of its own, under an ID that other hosts do not list.
+func (g *grouper) findEarlierClaims() error {
+	texts := g.Store.PolicyTexts()
+	taken := g.takenAt(texts)
+	var hashes [][]byte
+	for _, text := range texts {
+		hashes = append(hashes, hex.AppendEncode(nil, text.Hash[:]))
+	}
+	return g.Snapshot.List(deployrecord.Root, true, func(item crdtstore.Item) error {
+		name, isRun := deployrecord.NameOfRun(item.Path)
+		listed := g.runs[signedBy[string]{item.Author, item.Path}] != nil
+		if !isRun || listed || !slices.ContainsFunc(hashes, func(hash []byte) bool { return bytes.Contains(item.Value, hash) }) {
+			return nil
+		}
+		decoded, _ := deployrecord.Decode(item.Value) // what is invalid claims nothing
+		r := newRun(decoded, item.Path, name, item.Version)
+		for _, hash := range r.policies {
+			g.claimed[hash] = g.claimed[hash] || r.mayHaveMade(taken[hash])
+		}
+		return nil
+	})
+}
+
 // finish adds the policies, and returns the changes that match, the newest first.
 func (g *grouper) finish() []*Change {
-	listsPolicies := g.SeesPolicies && g.prefix == "/"
+	listsPolicies := g.listsPolicies()
 	texts := g.Store.PolicyTexts()
-	taken, claimed := g.takenAt(texts), map[record.ID]bool{}
+	taken, claimed := g.takenAt(texts), g.claimed
 	for _, c := range slices.Backward(g.changes) { // the first claim counts
 		if c.run == nil {
 			continue

@@ -49,14 +49,22 @@ const maxPaths = 200_000
 func (l *Log) List(ctx context.Context, q Query) (Listing, error) {
 	g := l.newGrouper(q.Prefix, q.Own)
 	isOld := func(t time.Time) bool { return t.Before(q.Since.Truncate(time.Millisecond)) }
+	cut := q.InMemory
 	enough := func(at record.HLC) bool {
-		return !g.awaits(at) && (g.visible > q.Limit || g.paths > maxPaths || isOld(at.Time()))
+		ends := !g.awaits(at) && (g.visible > q.Limit || g.paths > maxPaths || isOld(at.Time()))
+		cut = cut || ends
+		return ends
 	}
 	writes := crdtstore.WriteQuery{
 		Prefixes: []string{q.Prefix, api.ServicesPrefix, deployrecord.Root}, Heartbeats: q.Own, InMemory: q.InMemory, Enough: enough,
 	}
 	if err := l.Snapshot.Writes(ctx, writes, g.add); err != nil {
 		return Listing{}, err
+	}
+	if cut && g.listsPolicies() {
+		if err := g.findEarlierClaims(); err != nil {
+			return Listing{}, err
+		}
 	}
 	all := slices.DeleteFunc(g.finish(), func(c *Change) bool { return isOld(c.time) })
 	out := Listing{Changes: all[:min(len(all), q.Limit)], More: len(all) > q.Limit || g.paths > maxPaths}
@@ -111,7 +119,11 @@ func (l *Log) Message(c *Change) *apiv1.LoggedChange {
 	m.Paths = slices.Compact(m.Paths)
 	m.Values = int64(len(m.Paths))
 	m.Paths = m.Paths[:min(len(m.Paths), record.MaxSlots)]
-	if r := c.run; r != nil && l.Reads(r.path) {
+	switch r := c.run; {
+	case r == nil:
+	case !l.Reads(r.path): // without the record of a deploy, undo could not keep apply from repeating it
+		m.Denied = c.denied || r.name != deployrecord.NoDeploy
+	default:
 		m.Commit, m.Edited, m.Message, m.Undoes, m.Redo = r.Commit, r.Edited, r.Message, r.Undoes, r.Redo
 		if r.name != deployrecord.NoDeploy {
 			m.Deploy = string(r.name)

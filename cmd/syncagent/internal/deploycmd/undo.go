@@ -148,6 +148,9 @@ func (u *undo) failure(ctx context.Context, err error) error {
 // run takes the steps. Rights that return come first, because the rest may need them. Rights that go are taken last, once the hosts
 // need them no more. Values and services have the order of apply.
 func (u *undo) run(ctx context.Context) error {
+	if !u.differs() { // a run of apply may have ended the mark of an earlier undo
+		return nil
+	}
 	if err := u.recorder.markUndone(ctx, u.change); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,6 +137,44 @@ func TestApplyRefusesUndoneContentUntilItChanges(t *testing.T) {
 		r.exits(cli.ExitPrecondition, "put /conf/a", "apply", r.file)
 		r.apply("--overwrite")
 		r.exits(cli.ExitOK, "bad", "get", "/conf/a")
+	})
+}
+
+func TestRepeatedUndoRefusesNoLaterCommit(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	fromToday(t, func(t *testing.T) {
+		r := newUndoRepository(t)
+		r.edit("conf/a", "good", "bad")
+		r.apply()
+		id := r.depot.changes()[0].ID
+		r.exits(cli.ExitOK, "", "undo", id, "-y")
+		r.edit("conf/a", "bad", "good")
+		r.apply()
+		r.exits(cli.ExitOK, "nothing to do", "undo", id, "-y")
+		r.edit("conf/a", "good", "bad") // on purpose
+		r.apply()
+	})
+}
+
+// A policy has the time of its arrival, which on a new host is later than that of all runs.
+func TestShortLogOfANewHostListsNoPartOfAnOlderDeploy(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	fromToday(t, func(t *testing.T) {
+		r := newUndoRepository(t)
+		r.badCommit()
+		for n := range 8 {
+			r.exits(cli.ExitOK, "", "put", fmt.Sprint("/other/", n), "v")
+		}
+		late := r.admit("web")
+		r.agree(r.hosts...)
+		all := r.depot.changes("-n", "1000")
+		for _, row := range late.changes("-n", "5") {
+			if !slices.ContainsFunc(all, func(other logRow) bool { return other.ID == row.ID }) {
+				t.Errorf("%+v is not among %+v", row, all)
+			}
+		}
 	})
 }
 
