@@ -9,6 +9,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/datacmd"
+	"syncagent/cmd/syncagent/internal/deploycmd"
 	"syncagent/cmd/syncagent/internal/erasecmd"
 	"syncagent/cmd/syncagent/internal/hostcmd"
 	"syncagent/cmd/syncagent/internal/statuscmd"
@@ -16,8 +17,8 @@ import (
 )
 
 // ofHosts are the commands that only the program for Linux has.
-var ofHosts = strings.Fields(`agent apply backup cert compact doctor init join leave log mirror peers plan playground registrations reload
-	render restore-backup rollout save services status undo`)
+var ofHosts = strings.Fields(`agent apply backup cert compact doctor init join leave mirror peers plan playground registrations reload
+	render restore-backup rollout save services status`)
 
 // Add builds the command tree of the client.
 func Add(env *cli.Env, root *cobra.Command) {
@@ -35,6 +36,8 @@ func Add(env *cli.Env, root *cobra.Command) {
 		valuecmd.Mv(env),
 		valuecmd.Diff(env),
 		valuecmd.Watch(env),
+		deploycmd.Log(env),
+		deploycmd.Undo(env),
 		valuecmd.History(env),
 		valuecmd.Restore(env),
 		erasecmd.Erase(env),

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package deploycmd
 
 import (
@@ -6,7 +8,6 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -83,15 +84,6 @@ func runApply(ctx context.Context, env *cli.Env, args []string, o applyOptions) 
 	d.forgetUndone(ctx)
 	env.Format = format
 	return d.report.end(ctx, env, err)
-}
-
-// unwritten says in the error of a check that nothing was written.
-func unwritten(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return err
-	}
-	e := cli.Classify(ctx, err)
-	return e.WithHint("%s", strings.TrimSpace(e.Hint+"\nnothing was changed"))
 }
 
 // deploy is one run of apply.

@@ -15,10 +15,8 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/policy"
-	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
-	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/cmd/syncagent/internal/valuediff"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
@@ -73,8 +71,14 @@ func (c *change) shortID() string { return api.ChangeID(c.GetId()) }
 
 // servicesChange is the step from one services file to the next.
 type servicesChange struct {
-	before, after []byte // their texts; before is nil if it has left the history
+	before, after []byte // their texts
+	gone          bool   // the text before has left the history
 	copies        []*apiv1.LoggedPath
+}
+
+// isCopy reports whether a path is where a group reads the services file.
+func isCopy(p *apiv1.LoggedPath) bool {
+	return record.Covers(api.ServicesPrefix, p.GetAfter().GetPath())
 }
 
 // policyChange is the step from the policy before a change to its last one.
@@ -100,63 +104,6 @@ func readChange(ctx context.Context, env *cli.Env, id string, results bool) (*ch
 		return nil, err
 	}
 	return c, c.readPolicy(ctx, env)
-}
-
-// readServices takes the copies of a newly signed file out of the values. Any other write of those paths stays a value.
-func (c *change) readServices(ctx context.Context, env *cli.Env) error {
-	if !c.GetServices() {
-		return nil
-	}
-	read, err := signedReader(ctx, env)
-	if err != nil {
-		return err
-	}
-	isCopy := func(p *apiv1.LoggedPath) bool { return record.Covers(api.ServicesPrefix, p.GetAfter().GetPath()) }
-	s := &servicesChange{before: []byte(servicesedit.NoServices)}
-	var before, after *services.Signed
-	for _, p := range c.values {
-		if !isCopy(p) {
-			continue
-		}
-		s.copies = append(s.copies, p)
-		was, err := read(p.GetBefore())
-		if err != nil {
-			return err
-		}
-		switch {
-		case was == nil && (p.GetBefore().GetDropped() || p.GetBefore().GetVersion() != ""):
-			s.before = nil
-		case was != nil && (before == nil || was.Serial > before.Serial):
-			before = was
-		}
-		if after == nil {
-			after, err = read(p.GetAfter())
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if after == nil || (before != nil && before.Serial >= after.Serial) {
-		return nil
-	}
-	if before != nil {
-		s.before = before.Text
-	}
-	s.after = after.Text
-	c.services, c.values = s, slices.DeleteFunc(c.values, isCopy)
-	return nil
-}
-
-// signedReader returns a function that reads the services file in a version. That gives nil unless an admin has signed it.
-func signedReader(ctx context.Context, env *cli.Env) (func(*apiv1.Entry) (*services.Signed, error), error) {
-	verify, err := servicesedit.Verifier(ctx, env)
-	return func(e *apiv1.Entry) (*services.Signed, error) {
-		if e.GetDeleted() || e.GetDropped() || e.GetLarge() {
-			return nil, nil
-		}
-		value, err := download(ctx, env, e)
-		return verify(value), err
-	}, err
 }
 
 // download returns the value of a version that is not large.
@@ -221,10 +168,10 @@ func showChange(ctx context.Context, env *cli.Env, id string) error {
 	}
 	switch s := c.services; {
 	case s == nil:
-	case s.before == nil:
+	case s.gone:
 		out.remark(partServices, "gone", "the history no longer has the earlier file")
 	default:
-		out.changes(servicesedit.Between(s.before, s.after))
+		s.print(out)
 	}
 	for _, p := range c.values {
 		if err := out.versions(ctx, p, p.GetBefore(), p.GetAfter()); err != nil {
@@ -243,14 +190,6 @@ func showChange(ctx context.Context, env *cli.Env, id string) error {
 	return nil
 }
 
-// differences prints lines and rights of a policy.
-func (p *planPrinter) differences(all []policyedit.Difference) {
-	for _, d := range all {
-		d.Fields["part"] = partPolicy
-		p.print(partPolicy, d.Fields, d.Text)
-	}
-}
-
 // versions prints the difference between two versions of a path. A value that has become private since counts as private.
 func (p *planPrinter) versions(ctx context.Context, of *apiv1.LoggedPath, before, after *apiv1.Entry) error {
 	at := of.GetAfter().GetPath()
@@ -267,6 +206,27 @@ func (p *planPrinter) versions(ctx context.Context, of *apiv1.LoggedPath, before
 	}
 	secret := slices.ContainsFunc(of.GetLater(), func(e *apiv1.Entry) bool { return filemode.Private(e.GetMode()) })
 	return valuediff.OfVersions(ctx, p.env, valuediff.Pair{Path: at, Before: before, After: after, SameContent: of.GetSameContent(), Secret: secret}, p.value)
+}
+
+// readEntry returns the newest version of a path with its value, or nil if it has none.
+func readEntry(ctx context.Context, env *cli.Env, at string) (*apiv1.Entry, error) {
+	if err := env.CheckArrived(ctx, at, at); err != nil {
+		return nil, err
+	}
+	answer, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: at})
+	if api.CodeOf(err) == api.CodeNotFound {
+		return nil, nil
+	}
+	return answer.GetEntry(), err
+}
+
+func authorOf(e *apiv1.Entry) string { return cmp.Or(e.GetAlias(), e.GetAuthor()) }
+
+// writeOf returns a version without its index. It is zero for an empty text.
+func writeOf(version string) record.Version {
+	v, _, _ := record.ParseVersion(version)
+	v.Index = 0
+	return v
 }
 
 // newest returns the version that a path shows.

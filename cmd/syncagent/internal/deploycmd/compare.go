@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package deploycmd
 
 import (
@@ -14,13 +16,6 @@ import (
 	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/internal/deployrecord"
 	"syncagent/internal/record"
-)
-
-// The parts of a deploy file, as the output names them.
-const (
-	partPolicy   = "policy"
-	partServices = "services"
-	partValues   = "values"
 )
 
 // comparison is what a deploy file would change. Call records.read, and then its methods comparePolicy, compareServices and compareValues in this order.

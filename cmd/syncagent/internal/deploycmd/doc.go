@@ -10,6 +10,7 @@
 // It also has log and undo, which get their changes from package changelog. Both read one change in the same way (change.go). Undo
 // compares it with the later ones (undolater.go), runs the guards of restore and apply (undocheck.go), and takes the steps of apply with
 // the earlier states (undo.go, undovalues.go). It leaves a record (undorecord.go), by which apply refuses the undone content (undone.go).
+// The client for macOS has only these two commands, and without services files (undoservices.go).
 //
 // Apply blocks until the hosts have confirmed each step.
 package deploycmd

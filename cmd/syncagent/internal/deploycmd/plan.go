@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package deploycmd
 
 import (
@@ -5,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -149,52 +150,6 @@ func (c *comparison) verdict(env *cli.Env, differing []string) error {
 	return err
 }
 
-// planPrinter prints the differences, part by part.
-type planPrinter struct {
-	env   *cli.Env
-	parts []string // that differ
-}
-
-// print prints one line of JSON, or a text below the heading of its part.
-func (p *planPrinter) print(part string, fields any, text string) {
-	first := !slices.Contains(p.parts, part)
-	if first {
-		p.parts = append(p.parts, part)
-	}
-	p.env.Show(fields, func() {
-		if first {
-			fmt.Fprintf(p.env.Stdout, "%s:\n", part)
-		}
-		for line := range strings.Lines(text) {
-			fmt.Fprintln(p.env.Stdout, "  "+strings.TrimSuffix(line, "\n"))
-		}
-	})
-}
-
-// remark prints a difference that has no details.
-func (p *planPrinter) remark(part, kind, text string) {
-	p.print(part, map[string]string{"part": part, "type": kind, "message": text}, text)
-}
-
-func (p *planPrinter) policy(name string, plan *policyedit.Plan) {
-	differences := plan.Differences()
-	for _, d := range differences {
-		fields := maps.Clone(d.Fields)
-		fields["part"] = partPolicy
-		p.print(partPolicy, fields, d.Text)
-	}
-	switch {
-	case plan.Drift:
-		p.drift(partPolicy)
-	case len(differences) == 0:
-		p.remark(partPolicy, "text", name+" has other comments or another layout, and changes no rule")
-	}
-}
-
-func (p *planPrinter) drift(part string) {
-	p.remark(part, "drift", "this is drift, which only apply --overwrite undoes")
-}
-
 func (p *planPrinter) changes(changes []servicesedit.Change) {
 	for _, c := range changes {
 		text := fmt.Sprintf("%s: %s %s\n", c.Group, c.Verb, c.Service)
@@ -236,13 +191,6 @@ func transition(verb string, s servicesedit.Setting) string {
 		return quoted(s.Old)
 	}
 	return quoted(s.Old) + " -> " + quoted(s.New)
-}
-
-func (p *planPrinter) value(d *valuediff.Difference) {
-	p.print(partValues, struct {
-		Part string `json:"part"`
-		*valuediff.Difference
-	}{partValues, d}, d.String())
 }
 
 // result prints the last line, which tells a script that the plan is complete.

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package deploycmd
 
 import (
@@ -18,7 +20,6 @@ import (
 	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/deployrecord"
-	"syncagent/internal/record"
 )
 
 // recorder stores the record of one run: within each write of values, and after each policy and services file. Each time it replaces
@@ -176,13 +177,6 @@ func (r *recorder) checkLatest(ctx context.Context) error {
 		return r.overtaken()
 	}
 	return nil
-}
-
-// writeOf returns a version without its index. It is zero for an empty text.
-func writeOf(version string) record.Version {
-	v, _, _ := record.ParseVersion(version)
-	v.Index = 0
-	return v
 }
 
 // maxRivals limits the versions of the latest record that verify looks at.

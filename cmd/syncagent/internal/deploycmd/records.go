@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package deploycmd
 
 import (
@@ -150,18 +152,6 @@ func (r *records) catchUp(ctx context.Context, env *cli.Env) {
 	_, _ = cli.Ask(ctx, env, env.Agent().KV.Wait, question)
 }
 
-// readEntry returns the newest version of a path with its value, or nil if it has none.
-func readEntry(ctx context.Context, env *cli.Env, at string) (*apiv1.Entry, error) {
-	if err := env.CheckArrived(ctx, at, at); err != nil {
-		return nil, err
-	}
-	answer, err := cli.Ask(ctx, env, env.Agent().KV.Get, &apiv1.GetRequest{Path: at})
-	if api.CodeOf(err) == api.CodeNotFound {
-		return nil, nil
-	}
-	return answer.GetEntry(), err
-}
-
 // storedOf returns the record in an entry. Its author comes from the signature, never from the value.
 func storedOf(e *apiv1.Entry) (deployrecord.Stored, error) {
 	decoded, err := deployrecord.Decode(e.GetValue())
@@ -171,8 +161,6 @@ func storedOf(e *apiv1.Entry) (deployrecord.Stored, error) {
 	version, _, err := record.ParseVersion(e.GetVersion())
 	return deployrecord.Stored{Record: decoded, Author: e.GetAuthor(), Version: version}, err
 }
-
-func authorOf(e *apiv1.Entry) string { return cmp.Or(e.GetAlias(), e.GetAuthor()) }
 
 func (r *records) relation() deployrecord.Relation { return r.latest.Relate(r.checkout) }
 

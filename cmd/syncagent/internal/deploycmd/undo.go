@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/agent/policy"
+	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
-	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/cmd/syncagent/internal/writer"
 )
@@ -63,10 +64,24 @@ type undo struct {
 	later       *later
 
 	values       undoValues
-	services     *servicesedit.Plan // nil: the change has none
-	policy       *policyedit.Plan   // likewise
+	services     servicesUndo     // nil: the change has none
+	policy       *policyedit.Plan // likewise
 	policyChange policy.Undo
 	recorder     *undoRecorder
+}
+
+// servicesUndo takes a services file back. Only the program for Linux has one: see undoservices.go.
+type servicesUndo interface {
+	outlines() services.Outlines
+	check(ctx context.Context, u *undo) error // runs the guards of apply; the methods below need it
+
+	differs() bool
+	missingRules() []string
+	paths() []string
+	print(out *planPrinter)
+	split(ctx context.Context, env *cli.Env, steps []*apiv1.LoggedPath) (first, last []*apiv1.LoggedPath)
+	publish(ctx context.Context, u *undo, moreFollows bool) error
+	await(ctx context.Context, env *cli.Env, write writer.Options) error
 }
 
 func runUndo(ctx context.Context, env *cli.Env, args []string, o undoOptions) error {
@@ -118,8 +133,17 @@ func runUndo(ctx context.Context, env *cli.Env, args []string, o undoOptions) er
 	return u.values.modes.Err()
 }
 
+// unwritten says in the error of a check that nothing was written.
+func unwritten(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	e := cli.Classify(ctx, err)
+	return e.WithHint("%s", strings.TrimSpace(e.Hint+"\nnothing was changed"))
+}
+
 func (u *undo) policyDiffers() bool  { return u.policy != nil && u.policy.Differs }
-func (u *undo) servicesDiffer() bool { return u.services != nil && u.services.Differs }
+func (u *undo) servicesDiffer() bool { return u.services != nil && u.services.differs() }
 
 func (u *undo) differs() bool {
 	return len(u.values.steps) > 0 || u.policyDiffers() || u.servicesDiffer()
@@ -162,13 +186,17 @@ func (u *undo) run(ctx context.Context) error {
 		}
 		_ = u.policy.Await(ctx, u.env, true) // a host that lacks it gets it before the writes that need it
 	}
-	first, last := u.values.split(ctx, u.env, u.services)
+	first := u.values.steps
+	var last []*apiv1.LoggedPath
+	if u.servicesDiffer() {
+		first, last = u.services.split(ctx, u.env, first)
+	}
 	if err := u.writeValues(ctx, first); err != nil {
 		return err
 	}
 	policyLast := u.policyDiffers() && (!policyFirst || u.policy.Unfinished())
 	if u.servicesDiffer() {
-		if err := u.publishServices(ctx, len(last) > 0 || policyLast); err != nil {
+		if err := u.services.publish(ctx, u, len(last) > 0 || policyLast); err != nil {
 			return err
 		}
 	}
@@ -200,20 +228,6 @@ func (u *undo) signPolicy(ctx context.Context, sign func(context.Context, *cli.E
 	return err
 }
 
-// publishServices publishes the file once the hosts have the values that its trial needs. If more follows, it waits until they run it.
-func (u *undo) publishServices(ctx context.Context, moreFollows bool) error {
-	u.letHostsTakeValues(ctx)
-	if err := u.services.Publish(ctx, u.once, u.options.write, u.options.AdminKey, true); err != nil {
-		return err
-	}
-	version, paths := u.services.Sent()
-	u.recorder.published(ctx, version, paths)
-	if !moreFollows {
-		return nil
-	}
-	return u.services.AwaitConnected(ctx, u.env)
-}
-
 // await waits for the hosts of --wait. As with `acl apply`, the connected members have to confirm a new policy in any case.
 func (u *undo) await(ctx context.Context) error {
 	write := u.options.write
@@ -221,7 +235,7 @@ func (u *undo) await(ctx context.Context) error {
 		return err
 	}
 	if u.services != nil && write.Wait != "" {
-		if err := u.services.Await(ctx, u.env, write, false); err != nil {
+		if err := u.services.await(ctx, u.env, write); err != nil {
 			return err
 		}
 	}

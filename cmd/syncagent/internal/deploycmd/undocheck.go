@@ -17,7 +17,6 @@ import (
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
-	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/cmd/syncagent/internal/signing"
 	"syncagent/internal/record"
 	"syncagent/internal/text/shell"
@@ -44,7 +43,8 @@ func (u *undo) check(ctx context.Context, id string) (err error) {
 		return err
 	}
 	clashes := u.values.plan(u.change.values, u.later)
-	text, ofServices, err := u.earlierServices(ctx)
+	var ofServices []clash
+	u.services, ofServices, err = u.earlierServices(ctx)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (u *undo) check(ctx context.Context, id string) (err error) {
 	if len(clashes) > 0 {
 		return u.clashError(clashes)
 	}
-	if err := u.planTexts(ctx, inForce, text); err != nil {
+	if err := u.planTexts(ctx, inForce); err != nil {
 		return err
 	}
 	if err := u.print(ctx); err != nil {
@@ -78,7 +78,7 @@ func (u *undo) checkWhole() error {
 			WithHint("undo it with a key and on a host that may read all of it; for a deploy that includes /syncagent/deploys")
 	case c.GetIncomplete():
 		return gone("some of its versions have left the history, or have not arrived")
-	case c.services != nil && c.services.before == nil:
+	case c.services != nil && c.services.gone:
 		return gone("the history no longer has the services file before it")
 	case p != nil && p.after != nil && p.after.Serial == 1:
 		return api.Errorf(api.CodePrecondition, "%s is the first policy, so there is none to go back to", id).WithHint("`syncagent acl edit` changes it")
@@ -150,45 +150,6 @@ func (u *undo) clashError(clashes []clash) error {
 		WithHint("%s", joinHints(hint, u.byHand()))
 }
 
-// earlierServices returns the published file without the change, or nil if the change has none.
-func (u *undo) earlierServices(ctx context.Context) (_ *servicesedit.Undoing, clashes []clash, _ error) {
-	s := u.change.services
-	if s == nil {
-		return nil, nil, nil
-	}
-	now, err := servicesedit.Newest(ctx, u.env)
-	if err != nil {
-		return nil, nil, err
-	}
-	if now == nil {
-		return nil, nil, api.Errorf(api.CodePrecondition, "no present admin has signed a services file").WithHint("`syncagent services show` says more")
-	}
-	read, err := signedReader(ctx, u.env)
-	if err != nil {
-		return nil, nil, err
-	}
-	var versions []*apiv1.Entry
-	for _, p := range s.copies {
-		versions = append(versions, p.GetLater()...)
-	}
-	var texts []laterText
-	for _, e := range oldestFirst(versions) {
-		file, err := read(e)
-		if err != nil {
-			return nil, nil, err
-		}
-		if file != nil {
-			texts = append(texts, laterText{idOf(e.GetVersion()), servicesedit.Places(file.Text)})
-		}
-	}
-	clashes, _ = u.later.compareTexts(servicesedit.Places(s.before), servicesedit.Places(s.after), servicesedit.Places(now.Text), texts)
-	if len(clashes) > 0 {
-		return nil, clashes, nil
-	}
-	text, err := servicesedit.TakeBack(now, s.before, s.after, u.change.GetDeploy() != "")
-	return text, nil, err
-}
-
 // comparePolicy returns the hash of the policy in force if that has lines to take back, and otherwise nil.
 func (u *undo) comparePolicy() (inForce *[32]byte, clashes []clash) {
 	p := u.change.policy
@@ -217,25 +178,23 @@ func (u *undo) comparePolicy() (inForce *[32]byte, clashes []clash) {
 }
 
 // planTexts runs the guards of apply for the policy and the services.
-func (u *undo) planTexts(ctx context.Context, inForce *[32]byte, text *servicesedit.Undoing) (err error) {
+func (u *undo) planTexts(ctx context.Context, inForce *[32]byte) (err error) {
 	o := u.options
 	if inForce != nil {
 		var next services.Outlines
-		if text != nil {
-			next, _ = services.OutlinesOf(text.Text) // TakeBack has parsed it
+		if u.services != nil {
+			next = u.services.outlines()
 		}
 		u.policy, err = policyedit.NewUndoPlan(ctx, u.once, u.policyChange, *inForce, o.ApplyOptions, next)
 	}
-	if err == nil && text != nil {
-		run := servicesedit.Run{Policy: u.policy, Supplied: u.values.paths(), Undo: text}
-		run.AgentRule = u.policy == nil && !u.env.IsRemote() && o.write.Key == ""
-		u.services, err = servicesedit.NewPlan(ctx, u.once, "the services file without that change", run)
+	if err == nil && u.services != nil {
+		err = u.services.check(ctx, u)
 	}
 	switch code := api.CodeOf(err); {
 	case code == api.CodeBadPolicy || code == api.CodeBadConfig:
 		return api.Errorf(api.CodePrecondition, "later changes depend on %s: %w", u.change.shortID(), err).WithHint("%s", u.byHand())
-	case err == nil && u.policy != nil && u.servicesDiffer() && len(u.services.Rules) > 0:
-		return api.Errorf(api.CodePrecondition, "%s", cli.Listed("the earlier services need rules that the policy lacks", u.services.Rules)).
+	case err == nil && u.policy != nil && u.servicesDiffer() && len(u.services.missingRules()) > 0:
+		return api.Errorf(api.CodePrecondition, "%s", cli.Listed("the earlier services need rules that the policy lacks", u.services.missingRules())).
 			WithHint("add them with `syncagent acl edit`")
 	}
 	return err
@@ -247,7 +206,7 @@ func (u *undo) print(ctx context.Context) error {
 		out.policy("the earlier policy", u.policy)
 	}
 	if u.servicesDiffer() {
-		out.changes(u.services.FromPublished())
+		u.services.print(out)
 	}
 	return u.values.print(ctx, out)
 }
@@ -274,7 +233,7 @@ func (u *undo) checkAllowed(ctx context.Context) error {
 	}
 	paths := u.values.paths()
 	if u.servicesDiffer() && (u.policy != nil || u.env.IsRemote() || o.write.Key != "") {
-		paths = append(paths, u.services.Paths...)
+		paths = append(paths, u.services.paths()...)
 	}
 	policyFirst := len(u.policy.Gains()) > 0
 	if err := may.checkWrite(ctx, paths, policyFirst); err != nil {

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package deploycmd
 
 import (
@@ -8,7 +10,6 @@ import (
 	"io"
 	"slices"
 
-	"syncagent/acl"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
@@ -20,47 +21,6 @@ import (
 )
 
 // This file keeps apply from bringing back what undo has taken back. The list that says so can be forged, so it only refuses a run.
-
-// readUndone returns the undone deploys of a name, and their entry or nil. An invalid list is an empty one.
-func readUndone(ctx context.Context, env *cli.Env, name deployrecord.Name) ([]deployrecord.Undone, *apiv1.Entry, error) {
-	entry, err := readEntry(ctx, env, name.Undone())
-	if err != nil || entry == nil {
-		return nil, nil, err
-	}
-	list, invalid := deployrecord.DecodeUndone(entry.GetValue())
-	if invalid != nil {
-		env.Warn("%s, which %s wrote, does not count: %v", name.Undone(), authorOf(entry), invalid)
-	}
-	return list, entry, nil
-}
-
-// undoneOf lists what a deploy has done.
-func undoneOf(c *change) deployrecord.Undone {
-	var items []string
-	if p := c.policy; p != nil {
-		items = acl.Changes(p.before.File, p.after.File)
-	}
-	if s := c.services; s != nil {
-		for _, e := range servicesedit.Between(s.before, s.after) {
-			items = append(items, itemsOf(e)...)
-		}
-	}
-	for _, p := range c.values {
-		items = append(items, valueItem(p.GetAfter().GetPath(), p.GetAfter().GetDeleted()))
-	}
-	u := deployrecord.Undone{ID: c.GetId(), Commit: c.GetCommit(), Writes: c.GetWrites(), More: len(items) > deployrecord.MaxUndoneItems}
-	for _, item := range items[:min(len(items), deployrecord.MaxUndoneItems)] {
-		u.Items = append(u.Items, deployrecord.Item(item))
-	}
-	return u
-}
-
-func valueItem(at string, deleted bool) string {
-	if deleted {
-		return "delete " + at
-	}
-	return "put " + at
-}
 
 // itemsOf returns an item for each setting that changes, or one for a service that comes or goes.
 func itemsOf(c servicesedit.Change) (items []string) {

@@ -150,6 +150,45 @@ func (r *undoRecorder) attachTo(ctx context.Context, w *writer.Writer) (end func
 	}
 }
 
+// readUndone returns the undone deploys of a name, and their entry or nil. An invalid list is an empty one.
+func readUndone(ctx context.Context, env *cli.Env, name deployrecord.Name) ([]deployrecord.Undone, *apiv1.Entry, error) {
+	entry, err := readEntry(ctx, env, name.Undone())
+	if err != nil || entry == nil {
+		return nil, nil, err
+	}
+	list, invalid := deployrecord.DecodeUndone(entry.GetValue())
+	if invalid != nil {
+		env.Warn("%s, which %s wrote, does not count: %v", name.Undone(), authorOf(entry), invalid)
+	}
+	return list, entry, nil
+}
+
+// undoneOf lists what a deploy has done.
+func undoneOf(c *change) deployrecord.Undone {
+	var items []string
+	if p := c.policy; p != nil {
+		items = acl.Changes(p.before.File, p.after.File)
+	}
+	if s := c.services; s != nil {
+		items = append(items, s.items()...)
+	}
+	for _, p := range c.values {
+		items = append(items, valueItem(p.GetAfter().GetPath(), p.GetAfter().GetDeleted()))
+	}
+	u := deployrecord.Undone{ID: c.GetId(), Commit: c.GetCommit(), Writes: c.GetWrites(), More: len(items) > deployrecord.MaxUndoneItems}
+	for _, item := range items[:min(len(items), deployrecord.MaxUndoneItems)] {
+		u.Items = append(u.Items, deployrecord.Item(item))
+	}
+	return u
+}
+
+func valueItem(at string, deleted bool) string {
+	if deleted {
+		return "delete " + at
+	}
+	return "put " + at
+}
+
 // markUndone tells later runs of apply of a deploy that is taken back, or that it is back. It comes before all steps, so that it also
 // holds for an undo that ends halfway.
 func (r *undoRecorder) markUndone(ctx context.Context, c *change) error {

@@ -11,7 +11,6 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/batch"
 	"syncagent/cmd/syncagent/internal/cli"
-	"syncagent/cmd/syncagent/internal/servicesedit"
 	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
@@ -114,33 +113,6 @@ func (v *undoValues) check(ctx context.Context, env *cli.Env) error {
 		}
 	}
 	return nil
-}
-
-// split returns the write before the services, and the changes that have to wait for them, as in apply. The plan may be nil.
-func (v *undoValues) split(ctx context.Context, env *cli.Env, services *servicesedit.Plan) (first, last []*apiv1.LoggedPath) {
-	if services == nil || !services.Differs {
-		return v.steps, nil
-	}
-	var deletes, puts []string
-	for _, p := range v.steps {
-		if e := target(p); e.GetDeleted() {
-			deletes = append(deletes, e.GetPath())
-		} else {
-			puts = append(puts, e.GetPath())
-		}
-	}
-	makesRoom := func(at string) bool {
-		return slices.ContainsFunc(puts, func(put string) bool { return record.Overlap(at, put) })
-	}
-	needed, occupied := services.Needed(ctx, env, slices.DeleteFunc(deletes, makesRoom)), services.Occupied()
-	for _, p := range v.steps {
-		if e := target(p); needed[e.GetPath()] || (!e.GetDeleted() && occupied(e.GetPath())) {
-			last = append(last, p)
-		} else {
-			first = append(first, p)
-		}
-	}
-	return first, last
 }
 
 // maxOneWrite is how many bytes of values undo sends in one write. It leaves room for paths and the record.
