@@ -35,12 +35,12 @@ func TestHostsThatCannotFollowAreNamed(t *testing.T) {
 		{Name: "oldest", State: apiv1.HostState_HOST_STATE_OK}, {Name: "away", State: apiv1.HostState_HOST_STATE_AWAY, FollowsHandovers: true},
 		{Name: "unseen", State: apiv1.HostState_HOST_STATE_AWAY}, {Name: "downgraded", State: apiv1.HostState_HOST_STATE_OK, FollowsHandovers: true},
 	}, &signing.Network{Admins: admins})
-	want := followers{done: []string{"done"}, pending: []string{"soon"}, silent: []string{"away"}, unable: []string{
+	want := followers{done: []string{"done"}, pending: []string{"soon"}, silent: []string{"away"}, mayLag: true, unable: []string{
 		"old: its release is too old", "fixed: its configuration has admins_fixed", "other: it trusts other keys, " + other.String(), "oldest: its release is too old",
 		"unseen: it does not answer, and has not shown that its release can follow", "downgraded: its release is too old",
 	}}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q\nwant %q", got, want)
+		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 }
 
