@@ -16,7 +16,8 @@ import (
 // is down for another reason, or needs longer than the timeout to come up. A restart helps in neither case, so the retry waits until the
 // probe passes. If that retry ends in the same way, the application is too slow, and there is no other.
 //
-// If the mirror stops before the old files have their result, the lookout of its next run finds it.
+// If the mirror stops before the old files have their result, or other work cannot wait for it, the lookout finds it. After a crash in a
+// trial, their first failure is such an end: the source has not been watched yet.
 
 // oldFilesFile has a step.OldFiles for the name of each refusal whose retry depends on one.
 const oldFilesFile = ".old-files"
@@ -25,10 +26,11 @@ const oldFilesFile = ".old-files"
 func (rb *rollback) probeOldFiles(ctx context.Context, paths []string, refusal journal.Refusal, isLastTry bool) (journal.Refusal, step.OldFiles) {
 	failure := rb.prober.probe(ctx, paths, (*check.Probe).HoldsAgain).Err
 	retriesAnyway := refusal.Retry || rb.stepper.MayRevive()
+	isCutShort := ctx.Err() != nil || errors.Is(failure, check.ErrOvertaken)
 	switch {
 	case failure == nil:
 		return refusal, step.OldFilesIgnored
-	case ctx.Err() != nil && !retriesAnyway && !isLastTry:
+	case isCutShort && !retriesAnyway && !isLastTry:
 		rb.lookout.stayedDown(paths, nil)
 		refusal.Retry = true
 		return refusal, step.OldFilesUnknown
@@ -37,7 +39,7 @@ func (rb *rollback) probeOldFiles(ctx context.Context, paths []string, refusal j
 	switch {
 	case errors.Is(failure, check.ErrNotLoaded): // as when Options.Trial fails with them
 		retriesAnyway = true
-	case ctx.Err() != nil, errors.Is(failure, check.ErrOvertaken):
+	case isCutShort:
 		rb.lookout.stayedDown(paths, nil)
 	default:
 		refusal.Why += fmt.Sprintf("; if the application needs more than %s to come up, raise `timeout`", rb.o.Timeout)

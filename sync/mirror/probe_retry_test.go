@@ -230,6 +230,28 @@ func TestProbeOfTheOldFilesOutlastsTheMirror(t *testing.T) {
 				a.after(5*time.Minute, "bad", "old")
 			})
 		})
+		t.Run(name+" during the probe of a bad change", func(t *testing.T) {
+			withSlowApp(t, 20*time.Second, func(_ *testing.T, a *slowApp) {
+				a.src.write(put("/p/a", "bad"))
+				a.after(5*time.Second, "bad")
+				end(a)
+				a.boot()
+				a.after(5*time.Minute, "bad", "bad", "old")
+			})
+		})
+		t.Run(name+" during the probe in an outage", func(t *testing.T) {
+			withSlowApp(t, 0, func(_ *testing.T, a *slowApp) {
+				a.set(func() { a.outage = true })
+				a.src.write(put("/p/a", "new"))
+				a.after(5*time.Second, "new")
+				end(a)
+				a.boot()
+				a.after(5*time.Minute, "new", "new", "old")
+				a.set(func() { a.outage = false })
+				a.after(time.Minute, "new", "new", "old", "new")
+				a.says(string(StateOK))
+			})
+		})
 		t.Run(name+" in an outage", func(t *testing.T) {
 			withSlowApp(t, 0, func(_ *testing.T, a *slowApp) {
 				a.set(func() { a.outage = true })
