@@ -219,6 +219,17 @@ func (m *machinery) lacksValue(p *process) bool {
 	return p.needs > 0 && !slices.ContainsFunc(p.loaded, func(text string) bool { return m.words[text] != nil && m.words[text].number >= p.needs })
 }
 
+// forgetMetNeeds ends the need of each application that has loaded its new value. A later chapter may remove that value.
+func (m *machinery) forgetMetNeeds() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.processes {
+		if !m.lacksValue(p) {
+			p.needs = 0
+		}
+	}
+}
+
 // isPeerDown reports whether another host of the role is down, and this one is not.
 func (m *machinery) isPeerDown(n *node) bool {
 	down := map[*node]bool{}

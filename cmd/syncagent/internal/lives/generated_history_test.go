@@ -104,6 +104,7 @@ func (h *history) unfold() {
 // open begins a chapter. The fleet is at rest.
 func (h *history) open(driver *node, name string) {
 	h.driver, h.opened, h.atRest = driver, h.book.now(), h.stock
+	h.machinery.forgetMetNeeds()
 	h.book.note("--- %s; the operator works on %s", name, driver.name)
 }
 

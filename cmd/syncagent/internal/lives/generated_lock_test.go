@@ -179,12 +179,31 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 			h.excuse(repairOfSameWrite)
 		case shareAWrite(h.repairedBy(other.app, other.fresh, other.restart.at), those(h.repairedBy(r.app, fresh, r.at), isOfBadWrite)):
 			h.excuse(repairOfSameWrite) // both parts are repaired
+		case shareAWrite(h.withOvertaken(r.app, fresh, r.at), h.withOvertaken(other.app, other.fresh, other.restart.at)):
+			h.excuse(keepsTurn)
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
 		default:
 			h.breach("the lock", "%v came during the probe of %s, which tests another write", r, other.app)
 		}
 	}
+}
+
+// withOvertaken returns the new words that an application gets at a time, and those whose failing probe their write has ended.
+func (h *history) withOvertaken(a *app, fresh []*word, at time.Duration) []*word {
+	runs := those(h.book.all(), func(r appRun) bool { return r.app == a && r.at < at })
+	isOvertaken := false
+	for i, r := range slices.Backward(runs) {
+		switch {
+		case r.command == restartCommand && isOvertaken:
+			return slices.Concat(fresh, h.withOvertaken(a, h.freshWords(runs, i), r.at))
+		case r.command == restartCommand:
+			return fresh
+		case r.command == probeCommand && !r.passed():
+			isOvertaken = isOvertaken || slices.ContainsFunc(fresh, func(w *word) bool { return w.deploy.began <= r.ended })
+		}
+	}
+	return fresh
 }
 
 // replacesPartOf reports whether an application gets some words in place of its part of the write of other words, which it did not run

@@ -18,6 +18,7 @@ const (
 	lostAfter  = 5 * time.Minute  // waves wait so long for a host that has fallen silent
 	unclearFor = 20 * time.Second // and so long for one that fails with its old files too
 	wayBack    = 10 * time.Second // a failed rollout waits so long for its hosts
+	comingUp   = 30 * time.Second // the probe of a rollout cannot fail a step for so long, unless the hold is short
 	reaction   = 3 * time.Second  // for a host to notice that its turn has come, and to take its lock
 	jitter     = 10 * time.Millisecond
 )
@@ -338,7 +339,7 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 	busy, verdict := d.began, forever
 	for _, r := range append(those(h.book.since(d.began), func(r appRun) bool { return r.at <= end }), appRun{at: end, ended: end}) {
 		switch idle := r.at - busy; {
-		case idle <= allowed:
+		case idle <= allowed+d.patienceWithProbe(busy, r.at):
 		case r.app == nil && idle <= allowed+wayBack && d.isRollout() && d.result.code != cli.ExitOK && d.onlyAdds():
 			h.excuse(unseenWayBack)
 		default:
@@ -352,6 +353,15 @@ func (h *history) requireNoIdling(d *deploy, turns []turn, until time.Duration) 
 	if d.waits && d.result.code != cli.ExitOK && !hasLock && d.ended > verdict+2*allowed+hearing+d.delay() {
 		h.breach("pace", "a command failed at %v, but the deploy ended only at %v", verdict, d.ended)
 	}
+}
+
+// patienceWithProbe returns how much longer than its hold a step may last, if the probe of its rollout fails between two times.
+// The application has three holds to come up, and at most comingUp.
+func (d *deploy) patienceWithProbe(from, until time.Duration) time.Duration {
+	if d.probe == nil || !slices.ContainsFunc(d.probe.runs, func(r appRun) bool { return r.failed() && from <= r.at && r.at <= until }) {
+		return 0
+	}
+	return max(0, min(3*d.hold, comingUp)-d.hold)
 }
 
 // onlyAdds reports whether no path of a deploy had a value before.

@@ -90,9 +90,13 @@ func (h *history) mayTryAgain(w *word, tried, back, again appRun) bool {
 		return d.concerns(a) && (began || ended || expired)
 	}
 	isOtherPart := func(r appRun) bool { return r.app != a && r.app.node == a.node && r.app.isChangedBy(w.deploy) }
+	mayRepairOtherPart := func(r appRun) bool { // that asks for one retry, which follows the refusal even if the last try has seen the repair
+		isLater := func(o *word) bool { return o.deploy != nil && o.deploy.began > w.deploy.began && r.has(o) }
+		return isOtherPart(r) && r.at <= tried.at && tried.at <= r.at+reaction && slices.ContainsFunc(h.words, isLater)
+	}
 	verdict := back.ended + a.startsIn + a.hold + reaction
 	stopsMirror := func(k troubleKind) bool { return k.stopsAgent() || k == servicesOff }
 	return slices.ContainsFunc(h.deploys, isNews) || h.wasForced(a, tried.at, again.at) ||
 		slices.ContainsFunc(between, failsWithout(w, a)) || slices.ContainsFunc(between, isOtherPart) ||
-		h.troubled(a.node, tried.at, verdict, stopsMirror)
+		slices.ContainsFunc(h.book.all(), mayRepairOtherPart) || h.troubled(a.node, tried.at, verdict, stopsMirror)
 }
