@@ -128,9 +128,14 @@ type fleet struct {
 	names  int
 }
 
+// runningFleets has an element for each fleet that runs. More than three would starve each other beside other packages on two cores.
+var runningFleets = make(chan struct{}, 3)
+
 // newFleet makes the test parallel, since a fleet waits most of the time.
 func newFleet(t *testing.T) *fleet {
 	t.Parallel()
+	runningFleets <- struct{}{}
+	t.Cleanup(func() { <-runningFleets })
 	top, err := os.MkdirTemp("", "edits") // the name of the test would be too long for sockets
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(top) })
