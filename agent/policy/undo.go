@@ -62,5 +62,5 @@ func (l Losses) VoidsOnly(writes []record.ID) bool {
 	void := slices.Concat(l.Values.versions, l.Undeleted.versions)
 	isOther := func(v record.Version) bool { return !slices.Contains(writes, v.Write) }
 	stranded := l.Unread.GetValues()+l.Undelivered.GetValues() > 0
-	return len(void) > 0 && len(void) == int(l.Values.Count+l.Undeleted.Count) && !slices.ContainsFunc(void, isOther) && !stranded && len(l.Returning) == 0
+	return len(void) > 0 && len(void) == l.Values.Count+l.Undeleted.Count && !slices.ContainsFunc(void, isOther) && !stranded && len(l.Returning) == 0
 }

@@ -255,12 +255,13 @@ func (e *keptItems) all() []listedValue {
 // commit replaces the items, and saves them.
 func (e *keptItems) commit(items []Value, expelled map[string]record.Version) (err error) {
 	before := e.all()
-	values := make([]listedValue, len(items))
-	for i, v := range items {
-		values[i] = listedValue{Value: v, hasText: true}
+	values := make([]listedValue, 0, len(items)+len(expelled))
+	for _, v := range items {
+		listed := listedValue{Value: v, hasText: true}
 		if isSecret(v) {
-			values[i].Text, values[i].hasText = "", false
+			listed.Text, listed.hasText = "", false
 		}
+		values = append(values, listed)
 	}
 	for path, v := range expelled {
 		values = append(values, listedValue{Path: path, Version: v, expelled: true})

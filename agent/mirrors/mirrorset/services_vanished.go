@@ -30,7 +30,7 @@ func (s *services) lookForFiles(one *service, r *apiv1.ReportMirrorRequest) {
 	if !open || id.Volume == "" {
 		return
 	}
-	if _, err := os.Lstat(id.Dir); err == nil && id.isOnVolume() {
+	if _, err := os.Lstat(id.Dir); err == nil && isOnVolume(id) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		one.filesSeen = true
@@ -49,7 +49,7 @@ func (s *services) forgetVanished() {
 	s.mu.Unlock()
 	maps.DeleteFunc(ended, func(_ *service, id identity) bool {
 		_, err := os.Lstat(id.Dir)
-		return !errors.Is(err, fs.ErrNotExist) || !id.isOnVolume() // an unmounted disk still has the files
+		return !errors.Is(err, fs.ErrNotExist) || !isOnVolume(id) // an unmounted disk still has the files
 	})
 	if len(ended) == 0 {
 		return
@@ -63,8 +63,8 @@ func (s *services) forgetVanished() {
 	s.save()
 }
 
-// isOnVolume reports whether the name of the directory leads the agent through the mount point that the mirror has reported.
-func (id identity) isOnVolume() bool {
+// isOnVolume reports whether the name of a mirror's directory leads the agent through the mount point that the mirror has reported.
+func isOnVolume(id identity) bool {
 	for dir := filepath.Dir(id.Dir); ; dir = filepath.Dir(dir) {
 		var at syscall.Stat_t
 		if syscall.Stat(dir, &at) == nil && fmt.Sprintf("%d:%d", at.Dev, at.Ino) == id.Volume {
