@@ -19,7 +19,7 @@ const handoverFileHead = "syncagent-handover 1"
 //	network ID
 //	#handover TIME from KEY,... to KEY,... signed KEY:BASE64,...
 //
-// The network line only makes for a clear error. What binds the handover to its network are the signatures: see Admins.Cosign.
+// The signatures bind the handover to its network: see Admins.Cosign. The network line only allows a clearer error.
 type HandoverFile struct {
 	Network  record.NetworkID
 	Handover Handover // with at least one signature

@@ -29,7 +29,7 @@ type Logged struct {
 type LoggedPath struct {
 	Item
 	Current bool       // the path shows it, and it has not expired
-	Own     bool       // syncagent has written it by itself: see isOwn
+	Own     bool       // syncagent wrote it for its own use: see isOwn
 	Renewal bool       // it only renews the version below it
 	Dropped record.HLC // of the version below it, if that has left the history; otherwise 0
 }

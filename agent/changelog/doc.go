@@ -3,7 +3,7 @@
 //
 //  1. The store gives its writes, the newest first (crdtstore.Snapshot.Writes), and the signed policies that it keeps.
 //  2. A write that holds the record of a run starts a change. The other writes and the policies that the record names join it.
-//     Any other write or policy is a change by itself (group.go).
+//     Any other write or policy is a separate change (group.go).
 //  3. Each change loses the paths that syncagent has written by itself, and those that the caller may not read.
 //  4. The hosts are asked about the versions that are still current (result.go).
 //  5. For one change, the store adds the versions before and after it at each path (find.go). Undo writes those before it again.

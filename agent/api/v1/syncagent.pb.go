@@ -1286,7 +1286,7 @@ type LoggedChange struct {
 	Services bool `protobuf:"varint,8,opt,name=services,proto3" json:"services,omitempty"`
 	// The hashes of its policies, the first one first.
 	Policies []string `protobuf:"bytes,9,rep,name=policies,proto3" json:"policies,omitempty"`
-	// syncagent has written it by itself.
+	// syncagent wrote it for its own use, as with a heartbeat or a lock.
 	Own bool `protobuf:"varint,10,opt,name=own,proto3" json:"own,omitempty"`
 	// The name of its deploy file. This and the next five fields are the word of its author, and for callers that may read its record.
 	Deploy  string `protobuf:"bytes,11,opt,name=deploy,proto3" json:"deploy,omitempty"`
@@ -1542,7 +1542,7 @@ func (x *ChangeResult) GetRefusedBy() []string {
 	return nil
 }
 
-// LoggedPath is what a change has done at one path.
+// LoggedPath describes the effect of a change on one path.
 type LoggedPath struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The last version that the change has written.
