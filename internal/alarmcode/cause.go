@@ -43,6 +43,18 @@ const (
 // CauseServices is the cause if the mirror that follows the services of groups has refused a file, or holds one.
 const CauseServices = "services"
 
+// Of a registration.
+const (
+	CauseProbeFails = "probe-fails" // its probe has not passed
+	CauseUnprobed   = "unprobed"    // no result of its probe has come for longer than its TTL
+	CauseNoAddress  = "no-address"  // the host has no address to fill in, or several
+	CauseNoRule     = "no-rule"     // the policy does not let the host write its path
+	CauseClash      = "clash"       // an earlier entry has its name or path
+	CauseSkew       = "skew"        // the clock of a reader is too far off for its TTL
+	CauseUnwritten  = "unwritten"   // the value cannot be written for another reason
+	CauseUndeleted  = "undeleted"   // the value has to go, and cannot be deleted
+)
+
 // Of stored data that is corrupt.
 const (
 	CauseDamagedValue = "damaged-value" // it is fetched again

@@ -105,6 +105,17 @@ var (
 		Means:  "this host cannot write, renew or delete a value that it keeps about itself",
 		Detail: "Possible causes: its probe fails, the host has no address for it, the policy has no rule for the path, or the clock skew to a reader is too large for its TTL",
 		Hint:   "correct what the message names; the log has the output of a probe. During maintenance: syncagent registrations pause",
+		ByCause: map[string]string{
+			CauseProbeFails: "repair the application or its probe; the log has the output of the probe. During maintenance: " +
+				"syncagent registrations pause",
+			CauseUnprobed:  "start the service that runs the probes: `systemctl status syncagent-services` says why it does not run",
+			CauseNoAddress: "bring the network of that host up, or set `network` in the entry to one of its subnets",
+			CauseNoRule:    "add a rule that lets the host write the path: syncagent acl edit",
+			CauseClash:     "give each registration of the host its own name and path, in its configuration and in the services file",
+			CauseSkew:      "compare the clocks of the host and its readers (date -u), and fix the time service where it is wrong; or raise `ttl`",
+			CauseUnwritten: "correct what the message names; the agent tries to write the value again",
+			CauseUndeleted: "correct what the message names; the agent tries to delete the value again",
+		},
 	})
 	BadReload = define(Kind{
 		Code:  "bad-reload",

@@ -5660,7 +5660,12 @@ type Alarm struct {
 	// The fields of the failure or the wait that message names; may be absent. Only for those that get the message.
 	Reason *Reason `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// After this, a new host may not get the last good files of a stopped change; may be absent. Only for those that get the message.
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Deadline *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	// The name of the mirror, template or registration that it is about. It is empty if that has only a path for a name. Callers get it
+	// even without subject and message, except from another host whose prefix they may not read.
+	Name string `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
+	// Its place in the status of its host, such as "mirrors[0]" or "registrations[1]"; may be empty. Every caller gets it.
+	Position      string `protobuf:"bytes,11,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5756,6 +5761,20 @@ func (x *Alarm) GetDeadline() *timestamppb.Timestamp {
 		return x.Deadline
 	}
 	return nil
+}
+
+func (x *Alarm) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Alarm) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
 }
 
 type Peer struct {
@@ -17928,7 +17947,7 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x01(\x03R\aentries\x12\x16\n" +
 	"\x06values\x18\x03 \x01(\x03R\x06values\x12\x19\n" +
 	"\bleft_out\x18\x04 \x01(\x03R\aleftOut\x12\x14\n" +
-	"\x05ready\x18\x05 \x01(\bR\x05ready\"\xa9\x02\n" +
+	"\x05ready\x18\x05 \x01(\bR\x05ready\"\xd9\x02\n" +
 	"\x05Alarm\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
@@ -17938,7 +17957,10 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06prefix\x18\x06 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05cause\x18\a \x01(\tR\x05cause\x12,\n" +
 	"\x06reason\x18\b \x01(\v2\x14.syncagent.v1.ReasonR\x06reason\x126\n" +
-	"\bdeadline\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\"\xe3\x03\n" +
+	"\bdeadline\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12\x12\n" +
+	"\x04name\x18\n" +
+	" \x01(\tR\x04name\x12\x1a\n" +
+	"\bposition\x18\v \x01(\tR\bposition\"\xe3\x03\n" +
 	"\x04Peer\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x14\n" +
 	"\x05alias\x18\x02 \x01(\tR\x05alias\x12\x1c\n" +
