@@ -102,9 +102,14 @@ type Stream struct {
 	HasEnd bool // the format marks its end, so Read fails if the input is cut off
 	Whole  bool // Read passes no value on until it has checked all of them
 
+	// Expiries are those that an archive lists. A list may come after its files, so all runs over one input should share them.
+	Expiries ExpiryLists
+
 	in     *bufio.Reader
 	read   func(*bufio.Reader, func(*Value) error) error
 	hasNUL bool // it should be text, and its beginning has NUL bytes
+
+	isArchive bool
 }
 
 // Open reads the beginning of an input, which may be compressed. Without a name it recognises the format.
@@ -119,7 +124,7 @@ func Open(r io.Reader, name string) (*Stream, error) {
 		if f.name != name && (name != "" || f.is == nil || !f.is(s)) {
 			continue
 		}
-		stream := &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, in: in, read: f.read}
+		stream := &Stream{HasEnd: f.hasEnd(s), Whole: f.whole, Expiries: ExpiryLists{}, in: in, read: f.read, isArchive: f.binary}
 		if !f.binary {
 			stream.in = bufio.NewReaderSize(usertext.NewReader(in), shortLine)
 			stream.hasNUL = bytes.IndexByte(s.text, 0) >= 0
@@ -134,6 +139,9 @@ func Open(r io.Reader, name string) (*Stream, error) {
 
 // Read calls fn for each value. It can be called once.
 func (s *Stream) Read(fn func(*Value) error) error {
+	if s.isArchive {
+		fn = s.Expiries.inArchive(fn)
+	}
 	err := s.read(s.in, fn)
 	if s.Whole && s.hasNUL && errors.Is(err, ErrInput) { // a parser blames the syntax for UTF-16 without a byte order mark
 		return errNotUTF8

@@ -61,7 +61,7 @@ func (d Dir) ReadLargeFirst(size int64, fn func(*Value) error) error {
 }
 
 func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error {
-	shelter := d.shelters()
+	var in parent // the files of one directory come together
 	return d.walk(func(name string, err error) error {
 		if !takes(name) {
 			return nil
@@ -69,24 +69,30 @@ func (d Dir) readSome(takes func(name string) bool, fn func(*Value) error) error
 		if err != nil {
 			return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
 		}
-		return d.File(name, func(v *Value) error {
-			v.Shelter = shelter(name)
+		if path.Dir(name) != in.dir {
+			in = d.parentOf(name)
+		}
+		return d.file(name, in, func(v *Value) error {
+			v.Shelter = in.shelter
 			v.Exported = v.Shelter.Export
 			return fn(v)
 		})
 	})
 }
 
-// shelters returns Shelter for the files of a walk, where those of one directory come together.
-func (d Dir) shelters() func(name string) Shelter {
-	var dir string
-	var last Shelter
-	return func(name string) Shelter {
-		if path.Dir(name) != dir {
-			dir, last = path.Dir(name), d.Shelter(name)
-		}
-		return last
-	}
+// parent is what the files of one directory have in common.
+type parent struct {
+	dir      string
+	shelter  Shelter
+	expiries ExpiryLists
+	unlisted error // why the expiries are unknown
+}
+
+// parentOf returns the directory of a file.
+func (d Dir) parentOf(name string) parent {
+	p := parent{dir: path.Dir(name), shelter: d.Shelter(name)}
+	p.expiries, p.unlisted = expiriesIn(d, p.dir)
+	return p
 }
 
 // Shelter returns the Value.Shelter of a file. A directory that has vanished counts as private.
@@ -115,6 +121,13 @@ func (d Dir) Count() (n int) {
 
 // File calls fn for one file.
 func (d Dir) File(name string, fn func(*Value) error) error {
+	return d.file(name, d.parentOf(name), fn)
+}
+
+func (d Dir) file(name string, in parent, fn func(*Value) error) error {
+	if in.unlisted != nil {
+		return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: in.unlisted})
+	}
 	f, info, err := openRegular(d, name)
 	if err != nil {
 		return fn(&Value{Name: name, File: fs.ModeIrregular, LeftOut: err})
@@ -123,6 +136,7 @@ func (d Dir) File(name string, fn func(*Value) error) error {
 	v := &Value{Name: name, File: FileMode(info.Mode()), Content: f, OnDisk: d.name + "/" + name}
 	v.Encrypted = IsEncrypted(io.NewSectionReader(f, 0, info.Size()))
 	v.setExpiry(recordedExpiry(f))
+	in.expiries.apply(v)
 	return fn(v)
 }
 

@@ -1,8 +1,6 @@
 package convert
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -11,7 +9,8 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 )
 
-// An export records when a value expires, so that an import does not make a temporary value permanent. JSON lines have a field for that.
+// An export records when a value expires, so that an import does not make a temporary value permanent. JSON lines have a field for that,
+// and directories and tar files also have an expiryList.
 const (
 	expiryAttribute = "user.syncagent.expires"          // the extended attribute of a file
 	expiryRecord    = "SCHILY.xattr." + expiryAttribute // the same in a tar file; GNU tar would warn of a record of our own
@@ -49,17 +48,12 @@ func (v *Value) setExpiry(text string) {
 	}
 }
 
-// recordExpiry attaches the expiry of a value to its file. It returns an UnfitError if the file system cannot do that.
-func recordExpiry(f *os.File, e *apiv1.Entry) error {
-	if e.GetExpires() == nil {
-		return nil
+// recordExpiry attaches the expiry of a value to its file, if the file system can do that. So a file keeps it when it is renamed, or
+// moved away from its expiryList.
+func recordExpiry(f *os.File, e *apiv1.Entry) {
+	if e.GetExpires() != nil {
+		_ = unix.Fsetxattr(int(f.Fd()), expiryAttribute, []byte(expiryOf(e)), 0) // the list has it in any case
 	}
-	err := unix.Fsetxattr(int(f.Fd()), expiryAttribute, []byte(expiryOf(e)), 0)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return UnfitError(fmt.Sprintf("it expires at %s, and this file system has no extended attributes to record that; "+
-			"export to a tar file, or use `syncagent mirror --once`", expiryOf(e)))
-	}
-	return err
 }
 
 // recordedExpiry returns what recordExpiry has attached to a file, or "".

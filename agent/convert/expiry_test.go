@@ -2,7 +2,9 @@ package convert
 
 import (
 	"errors"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,29 +14,72 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 )
 
-func TestDirectoryKeepsAnExpiryOrLeavesTheValueOut(t *testing.T) {
+// exportGuest exports one private value as ssh/guest, and returns the directory ssh.
+func exportGuest(t *testing.T, expires time.Time) string {
+	t.Helper()
 	name := t.TempDir()
-	root, rootErr := os.OpenRoot(name)
-	dir, dirErr := OpenDir(name, false)
-	if err := errors.Join(rootErr, dirErr); err != nil {
+	root, err := os.OpenRoot(name)
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = root.Close(), dir.Close() })
-	expires := time.Now().Add(time.Hour)
-	want := 1
-	err := ToDir(root).Write("guest", &apiv1.Entry{Mode: new(uint32(0o400)), Expires: timestamppb.New(expires)}, strings.NewReader("key"))
-	if _, unfit := errors.AsType[UnfitError](err); unfit { // no extended attributes
-		want = 0
-	} else if err != nil {
+	out := ToDir(root)
+	e := &apiv1.Entry{Mode: new(uint32(0o640)), Expires: timestamppb.New(expires)}
+	if err := errors.Join(out.Write("ssh/guest", e, strings.NewReader("key")), out.Close(), root.Close()); err != nil {
 		t.Fatal(err)
 	}
-	err = dir.Read(func(v *Value) error {
-		if !v.Expires.Equal(expires) {
-			t.Errorf("%s expires at %v, want %v", v.Name, v.Expires, expires)
-		}
-		return nil
-	})
-	if err != nil || dir.Count() != want {
-		t.Errorf("%d files, want %d: %v", dir.Count(), want, err)
+	return filepath.Join(name, "ssh")
+}
+
+func TestImportOfAnExportedFileWithAnExpiry(t *testing.T) {
+	future, past := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
+	tests := []struct {
+		name    string
+		expires time.Time
+		files   map[string]string // that are replaced, and so lose their attributes
+		want    Value
+		leftOut string
+	}{
+		{name: "copied", expires: future, files: map[string]string{"guest": "key"}, want: Value{Expires: future}},
+		{name: "edited", expires: future, files: map[string]string{"guest": "other"}, want: Value{Expires: future}},
+		{name: "expired", expires: past, files: map[string]string{"guest": "key"}, want: Value{Expires: past, Remark: Expired}},
+		{name: "expired and edited", expires: past, files: map[string]string{"guest": "other"}, want: Value{Expires: past}, leftOut: "has changed"},
+		{name: "made permanent", expires: past, files: map[string]string{expiryList: `{"name":"guest","expires":""}`}},
+		{name: "damaged list", expires: future, files: map[string]string{expiryList: `{"name":"gu`}, leftOut: "no valid list"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			ssh := exportGuest(t, test.expires)
+			for name, text := range test.files {
+				name = filepath.Join(ssh, name)
+				if err := errors.Join(os.Remove(name), os.WriteFile(name, []byte(text), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			dir, err := OpenDir(ssh, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer dir.Close()
+			var got Value
+			if err := dir.File("guest", func(v *Value) error { got = *v; return nil }); err != nil {
+				t.Fatal(err)
+			}
+			if !got.Expires.Equal(test.want.Expires) || got.Remark != test.want.Remark {
+				t.Errorf("expires at %v with the remark %q, want %v and %q", got.Expires, got.Remark, test.want.Expires, test.want.Remark)
+			}
+			if (got.LeftOut != nil) != (test.leftOut != "") || (got.LeftOut != nil && !strings.Contains(got.LeftOut.Error(), test.leftOut)) {
+				t.Errorf("left out: %v, want %q", got.LeftOut, test.leftOut)
+			}
+		})
+	}
+}
+
+func TestListOfExpiriesIsAsPrivateAsItsFiles(t *testing.T) {
+	info, err := os.Stat(filepath.Join(exportGuest(t, time.Now()), expiryList))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := fs.FileMode(0o640); info.Mode() != want {
+		t.Errorf("mode %v, want %v", info.Mode(), want)
 	}
 }

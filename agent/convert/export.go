@@ -62,6 +62,7 @@ type dirWriter struct {
 	ours bool   // root is under the control of this user, so the files can have the modes that a mirror gives them
 	last string // the directory of the last file
 
+	lists  newLists
 	setgid fs.FileMode // that bit of root, which its subdirectories inherit
 }
 
@@ -73,7 +74,7 @@ func ToDir(root *os.Root) Writer {
 	if ours && takesExportMark(info.Mode()) {
 		ours = root.Chmod(".", info.Mode()|fs.ModeSticky) == nil
 	}
-	w := &dirWriter{copier: newCopier(), root: root, ours: ours}
+	w := &dirWriter{copier: newCopier(), root: root, ours: ours, lists: newLists{}}
 	if ours {
 		w.setgid = info.Mode() & fs.ModeSetgid
 	}
@@ -106,32 +107,39 @@ func (d *dirWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	if e.Mode == nil && d.ours {
 		mode = filemode.Default
 	}
+	return d.lists.noting(name, e, mode, value, func(content io.Reader) error { return d.create(name, e, mode, content) })
+}
+
+// create writes a new file. The entry is nil if the file is no value.
+func (d *dirWriter) create(name string, e *apiv1.Entry, mode fs.FileMode, content io.Reader) error {
 	f, err := d.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := recordExpiry(f, e); err != nil {
-		return errors.Join(err, f.Close(), d.root.Remove(name))
-	}
-	err = d.copyValue(f, value)
+	recordExpiry(f, e)
+	err = d.copyValue(f, content)
 	if err == nil {
 		err = f.Chmod(mode)
 	}
 	return errors.Join(err, f.Close())
 }
 
-func (*dirWriter) Close() error { return nil }
+func (d *dirWriter) Close() error {
+	return d.lists.writeAll(func(name string, list *newList) error { return d.create(name, nil, list.mode, &list.text) })
+}
 
 type tarWriter struct {
 	copier
 	tar *tar.Writer
 	zip *gzip.Writer // nil: not compressed
 	out *bufio.Writer
+
+	lists newLists
 }
 
 // ToTar writes a tar file, which may be compressed.
 func ToTar(w io.Writer, zipped bool) Writer {
-	t := tarWriter{copier: newCopier(), out: bufio.NewWriterSize(w, 1<<16)}
+	t := tarWriter{copier: newCopier(), out: bufio.NewWriterSize(w, 1<<16), lists: newLists{}}
 	w = t.out
 	if zipped {
 		t.zip = gzip.NewWriter(t.out)
@@ -142,6 +150,10 @@ func ToTar(w io.Writer, zipped bool) Writer {
 }
 
 func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
+	return t.lists.noting(name, e, modeOf(e), value, func(content io.Reader) error { return t.addValue(name, e, content) })
+}
+
+func (t tarWriter) addValue(name string, e *apiv1.Entry, value io.Reader) error {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: e.GetSize(), Mode: int64(modeOf(e)), ModTime: writtenAt(e)}
 	h.PAXRecords = map[string]string{}
 	if e.GetExpires() != nil {
@@ -170,8 +182,19 @@ func (t tarWriter) Write(name string, e *apiv1.Entry, value io.Reader) error {
 	return t.copyValue(t.tar, value)
 }
 
+func (t tarWriter) addList(name string, list *newList) error {
+	h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: int64(list.text.Len()), Mode: int64(list.mode), ModTime: list.written}
+	if err := t.tar.WriteHeader(h); err != nil {
+		return err
+	}
+	return t.copyValue(t.tar, &list.text)
+}
+
 func (t tarWriter) Close() error {
-	err := t.tar.Close()
+	err := t.lists.writeAll(t.addList)
+	if err == nil {
+		err = t.tar.Close()
+	}
 	if err == nil && t.zip != nil {
 		err = t.zip.Close()
 	}

@@ -20,7 +20,8 @@ type stream struct {
 	start int64         // of the input in file
 	pipe  *keptPipe     // nil: the input is a file
 
-	hasEnd bool // its format marks the end; known once it is open
+	hasEnd   bool                // its format marks the end; known once it is open
+	expiries convert.ExpiryLists // that the runs so far have found
 }
 
 // openStream opens a file, a pipe or standard input.
@@ -29,7 +30,7 @@ func openStream(env *cli.Env, name string, o *importOptions) (importer.Input, er
 	if err != nil {
 		return importer.Input{}, err
 	}
-	s := &stream{format: o.format, private: closedTo(name), hidden: o.inPrivateDir(name)}
+	s := &stream{format: o.format, private: closedTo(name), hidden: o.inPrivateDir(name), expiries: convert.ExpiryLists{}}
 	if name != "-" {
 		s.name = name
 	}
@@ -61,7 +62,11 @@ func (s *stream) open(again bool) (*convert.Stream, error) {
 	}
 	values, err := convert.Open(from, s.format)
 	s.hasEnd = err == nil && values.HasEnd
-	return values, err
+	if err != nil {
+		return nil, err
+	}
+	values.Expiries = s.expiries
+	return values, nil
 }
 
 // read implements importer.Input.Read.
