@@ -250,7 +250,7 @@ func (p *change) askOfRevocation(o lossOptions, e *effect, unknown error) {
 	if !p.revokesMore() {
 		p.Question.Action, p.Question.Harmless = putInForce, len(all) == 0
 	}
-	if !p.Revoked.Invitation || o.decided || p.mode != toSign {
+	if !p.Revoked.Invitation || o.decided || p.mode == byTexts {
 		return
 	}
 	risks := p.expulsion(unknown)
