@@ -23,7 +23,10 @@ import (
 
 // A command never acts on another network than the one that it names. This file finds out which that is, and Dial has the agent confirm it.
 
-const configVariable = "SYNCAGENT_CONFIG"
+const (
+	configVariable = "SYNCAGENT_CONFIG"
+	serverVariable = "SYNCAGENT_SERVER"
+)
 
 // fleet is what a command has said about the fleet that it means.
 type fleet struct {
@@ -70,6 +73,9 @@ func (env *Env) readFleet(cmd *cobra.Command) {
 	case err != nil:
 		f.err = api.Errorf(api.CodeBadConfig, "cannot tell which network %s names: %v", name, ioerr.Reason(err)).
 			WithHint("correct the file or its name, or leave out --config and %s", configVariable)
+	case f.network == "" && !namesAgent && os.Getenv(serverVariable) != "": // the variable may be meant for another fleet
+		f.err = api.Errorf(api.CodeBadConfig, "%s has neither network nor servers, so it may not mean the agent of %s", name, serverVariable).
+			WithHint("to use that agent, leave out --config and %s\n%s", configVariable, clientfile.Hint)
 	}
 }
 
@@ -222,7 +228,7 @@ func (env *Env) hintWrongNetwork() string {
 	case env.fleet.isClient:
 		return "correct the servers in " + env.fleet.namedBy
 	case env.Server.Address != "":
-		by = "SYNCAGENT_SERVER"
+		by = serverVariable
 	case env.Socket != "":
 		by = "SYNCAGENT_SOCKET"
 	case env.fleet.namedBy == env.ConfigFile:
