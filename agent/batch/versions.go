@@ -3,10 +3,14 @@ package batch
 import (
 	"context"
 	"errors"
+	"path"
+	"strings"
 
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
+	"syncagent/internal/selfpath"
+	"syncagent/internal/text/placeholder"
 )
 
 // Presence says whether the store has a version of some paths: a value, a delete, or what is left of an expired value.
@@ -60,4 +64,20 @@ func CheckPrefix(ctx context.Context, agent *client.Client, prefix string) error
 		return err
 	}
 	return api.Errorf(api.CodeNotFound, "nothing at or below %s, not even a deleted value", prefix).WithHint("check the prefix with `syncagent ls`")
+}
+
+// CheckPlaceholders fails for the prefix of a mirror that has a word in braces other than {self}, unless the store may have such paths.
+// With /hosts/{hostname}, no host would get its files, and hosts that publish would overwrite each other's.
+func CheckPlaceholders(ctx context.Context, agent *client.Client, prefix string) error {
+	word := placeholder.Unknown(prefix, selfpath.Word)
+	if word == "" {
+		return nil
+	}
+	fixed, _, _ := strings.Cut(prefix, "{")
+	found, err := FindVersion(ctx, agent, path.Dir(fixed), func(path string) bool { return strings.Contains(path, word) })
+	if err != nil || found != Never {
+		return nil //nolint:nilerr // a mirror starts without its agent too
+	}
+	return api.Errorf("usage", "unknown placeholder %s in the prefix %s, which has no value", word, prefix).
+		WithHint("write %s for the name of the host; for this very text, first store a value there with `syncagent put`", selfpath.Word)
 }

@@ -136,6 +136,14 @@ func keepDirectory(ctx context.Context, env *cli.Env, prefix, dir string, f mirr
 	if err != nil {
 		return err
 	}
+	if !f.stored && !f.literal { // a service that is in force keeps running
+		limited, cancel := env.WithShortTimeout(ctx)
+		err := batch.CheckPlaceholders(limited, client, prefix)
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
 	if f.settings.Mode == "pull" {
 		mirrors.ForFiles(client)
 	} else {

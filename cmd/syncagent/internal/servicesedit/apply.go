@@ -179,7 +179,7 @@ func compare(ctx context.Context, env *cli.Env, name string, undo *Undoing, next
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkPlaceholders(); err != nil {
+	if err := c.checkPlaceholders(ctx, env); err != nil {
 		return nil, err
 	}
 	c.groups = slices.Concat(c.file.Groups(), c.before.groups) // a group that the file no longer names must learn that

@@ -1,12 +1,14 @@
 package servicesedit
 
 import (
+	"context"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"syncagent/agent/api"
+	"syncagent/agent/batch"
 	"syncagent/agent/services"
 	"syncagent/agent/services/unit"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -44,13 +46,34 @@ func roleOf(file *services.File, group string) *role {
 	return &role{file.Of(group), file.RegistrationsOf(group)}
 }
 
-// checkPlaceholders refuses an unknown placeholder in a registration, unless the published file has it already.
-func (c *comparison) checkPlaceholders() error {
+// checkPlaceholders refuses an unknown placeholder in a registration or in the prefix of a mirror, unless the published file has it already.
+func (c *comparison) checkPlaceholders(ctx context.Context, env *cli.Env) error {
 	published, _ := c.before.newest.File() // it has no entries after an error
 	if err := spec.CheckPlaceholders(c.file.RegistrationsOf(c.file.Groups()...), published.RegistrationsOf(published.Groups()...)); err != nil {
 		return api.Errorf(api.CodeBadConfig, "%s: %w", c.name, err)
 	}
+	inForce := mirroredPrefixes(&published)
+	for _, prefix := range mirroredPrefixes(&c.file) {
+		if slices.Contains(inForce, prefix) {
+			continue
+		}
+		if err := batch.CheckPlaceholders(ctx, env.Agent(), prefix); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// mirroredPrefixes returns the prefixes of all mirrors of a file.
+func mirroredPrefixes(file *services.File) (prefixes []string) {
+	for _, group := range file.Groups() {
+		for _, d := range file.Of(group) {
+			if m, isMirror := d.Entry.(*spec.Mirror); isMirror {
+				prefixes = append(prefixes, m.Prefix)
+			}
+		}
+	}
+	return prefixes
 }
 
 // showRegistrations is showPlan for registrations.
