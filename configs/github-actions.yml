@@ -22,13 +22,15 @@ defaults:
 jobs:
   fleet:
     runs-on: ubuntu-latest
-    # Forks get no secrets.
-    if: github.event_name != 'pull_request' || github.event.pull_request.head.repo.full_name == github.repository
+    # Pull requests of forks and of Dependabot get no secrets.
+    if: >-
+      github.event_name != 'pull_request' ||
+      (github.event.pull_request.head.repo.full_name == github.repository && github.actor != 'dependabot[bot]')
     environment: ${{ github.event_name == 'push' && 'production' || 'preview' }}
     env:
       SYNCAGENT_SERVER: ${{ vars.SERVER }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The tip of the branch. Otherwise a job that is run again is refused, because its commit is behind.
           ref: ${{ github.ref }}

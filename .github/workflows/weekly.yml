@@ -28,10 +28,10 @@ jobs:
               sudo apt-get install -y debootstrap debian-archive-keyring systemd-container
               sudo env "PATH=$PATH" make hosts SUITE=bullseye MIRROR=http://archive.debian.org/debian
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: 1.27.x
           check-latest: true
@@ -47,10 +47,10 @@ jobs:
     timeout-minutes: 70
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates e2fsprogs git make qemu-system-x86
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: 1.27.x
           check-latest: true
