@@ -117,7 +117,7 @@ func readCertificates(r *reader) {
 	mail.with = map[string]string{"exim4": "cron"}
 	r.read(page,
 		addRules("@hosts /certs/web"),
-		example{begins: "syncagent put /config/nginx", on: "admin"},
+		example{begins: "echo 'include", on: "admin"},
 		r.entry("  mirrors:\n    - name: certs"),
 		r.addEntries(""),
 		example{begins: "cat > /etc/letsencrypt/syncagent.ini", on: "web1"},
@@ -125,7 +125,7 @@ func readCertificates(r *reader) {
 			begins: "name=", on: "web1", then: "web1: " + servesWWW + threeHosts + ` '[::1]'
 web1: curl -fsS --connect-to '::[::1]' "http://www.example.com/.well-known/acme-challenge/$(basename "$(syncagent ls /acme | head -n 1)")"`,
 		},
-		example{begins: "printf", on: "admin", before: "web1: second-domain", then: "web1: " + servesShop + threeHosts},
+		example{begins: "mkdir -p templates", on: "admin", before: "web1: second-domain", then: "web1: " + servesShop + threeHosts},
 		mail,
 		r.entry("  mirrors:\n    - name: keystore"),
 		r.entry("  templates:\n    - name: haproxy-www"),

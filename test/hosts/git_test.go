@@ -56,6 +56,21 @@ func TestGit(t *testing.T) {
 		t.Errorf("an apply with nothing to do has changed\n%s\nto\n%s", before, after)
 	}
 	theNight(r)
+	commitRecipe(r)
+}
+
+// commitRecipe makes one commit of the recipe for templates, by the table in "Follow a recipe".
+func commitRecipe(r *reader) {
+	r.t.Helper()
+	block := func(begins string) string { return typedAgain(r.t, "docs/templates.md", begins) }
+	files, _, _ := strings.Cut(block("mkdir -p templates"), "syncagent import templates /config/templates --mode keep")
+	services := withEntry(r.run("admin", "cat infra/services.yaml"), block("  templates:\n    - name: status"))
+	r.run("admin", "cd infra\n"+files+
+		"cat >>policy.txt <<'END'\n"+block("@hosts /monitoring")+"review /config/templates read\nEND\n"+
+		"cat >services.yaml <<'END'\n"+services+"END\n"+
+		"echo '  - {dir: templates, prefix: /config/templates, mode: keep}' >>deploy.yaml")
+	r.run("admin", "syncagent apply infra/deploy.yaml; syncagent plan infra/deploy.yaml --key-file review.key")
+	r.run("web2", "curl -sS web3:8081 | grep Forbidden")
 }
 
 // addStaging makes web4 a fleet of its own, as the guide does up to its services, and types the manual for two fleets.

@@ -57,8 +57,12 @@ func readGuide(r *reader) {
 		example{begins: "cat > services.yaml", on: "web1"},
 		example{begins: "web1$ curl", then: serve("hello") + onAll("! runuser -u nobody -- cat /etc/nginx/tls/www.key")},
 		example{begins: "web1$ sed 's/listen", then: serve("hello") + onAll("! grep lissten /etc/nginx/conf.d/site.conf")},
-		example{begins: "web1$ sed 's/return", then: serve("hello")},
-		example{begins: "web1$ sed -i", then: serve("welcome") + "web1: syncagent hosts | grep -c ' ok ' | grep -x 3"},
+		example{begins: "web1$ sed -i", then: serve("welcome")},
+		example{begins: "web1$ sed 's/return", then: serve("welcome")},
+		example{
+			begins: "web1$ syncagent log", with: map[string]string{"undo ID": "undo " + lastChange},
+			then: serve("welcome") + "web1: syncagent get /config/nginx/conf.d/site.conf | grep 'return 200'\nweb1: syncagent hosts | grep -c ' ok ' | grep -x 3",
+		},
 	)
 }
 

@@ -42,8 +42,8 @@ func TestRegistrations(t *testing.T) {
 	readGuide(r)
 	b := balancers{r, []string{"web1"}}
 	r.read(page,
-		example{begins: "syncagent acl admit web1", on: "admin"},
-		example{begins: "syncagent put /db/pg_hba.conf", on: "admin"},
+		addRules("group @db"),
+		example{begins: "mkdir -p templates", on: "admin"},
 		r.entry(`"@shop":`),
 		r.addEntries("web2: "+connects+"\nweb3: "+isBarred),
 		example{begins: "syncagent acl admit web3", on: "admin", then: "web3: " + connects, adapt: func(block string) string {

@@ -1,7 +1,5 @@
 package hosts
 
-import "strings"
-
 // templateInAgent lets the agent render app.tmpl, as the page's text says.
 const templateInAgent = `install -D -m 644 app.tmpl /etc/syncagent/templates/app.conf
 cat >>/etc/syncagent/syncagent.yaml <<'END'
@@ -14,19 +12,15 @@ END
 syncagent reload`
 
 func readTemplates(r *reader) {
-	// The editor adds the rule that the block names in a comment.
-	addsRule := example{begins: "syncagent acl edit    # add the rule: ", on: "admin"}
-	addsRule.adapt = func(block string) string {
-		rule, rest, _ := strings.Cut(strings.TrimPrefix(block, addsRule.begins), "\n")
-		return "EDITOR='echo " + rule + " >>' syncagent acl edit\n" + rest
-	}
 	r.read("docs/templates.md",
-		addsRule,
+		addRules("@hosts /monitoring"),
+		example{begins: "mkdir -p templates", on: "admin"},
 		r.entry("  templates:\n    - name: status"),
 		r.addEntries("web2: curl -sS web3:8081 | grep Forbidden"),
 		example{begins: "syncagent put /monitoring", on: "admin", then: "web2: curl -sS web3:8081 | grep 'Active connections'"},
 		example{begins: "syncagent render", on: "web2", before: "web2: syncagent put /app/port 5432; echo 'port={{ key \"app/port\" }}' >app.tmpl", then: "web2: grep port=5432 /etc/app.conf"},
-		addsRule,
+		addRules("@hosts /hosts/{self}"),
+		example{begins: "echo 'workers", on: "admin"},
 		r.entry("  templates:\n    - {name: workers"),
 		example{
 			begins: `{{ $access := key "access"`, on: "web2", saveAs: "access.tmpl", before: `web2: syncagent put /app/access '{"retries":0,"blocked":["10.0.0.9"]}'`,
