@@ -36,6 +36,9 @@ type Alarm struct {
 	Cause    string        // which one of several, see package alarmcode; may be empty
 	Reason   holdup.Reason // the fields of the failure or the wait that Message names; may be zero
 	Deadline time.Time     // see apiv1.Alarm; may be zero
+
+	// Name and Position are those of a registration, see apiv1.Alarm. The alarms of mirrors get theirs from NameMirrors.
+	Name, Position string
 }
 
 // maxAlarms bounds the list. Codes are few; a subject that runs wild must not fill the memory.
@@ -51,7 +54,10 @@ type Alarms struct {
 	active map[alarmKey]Alarm
 }
 
-type alarmKey struct{ code, subject string }
+// alarmKey has the name because two registrations may have the same path.
+type alarmKey struct{ code, subject, name string }
+
+func (a Alarm) key() alarmKey { return alarmKey{a.Code, a.Subject, a.Name} }
 
 // New returns an empty list that logs what is raised and cleared.
 func New(log *slog.Logger) *Alarms {
@@ -71,7 +77,7 @@ func (a *Alarms) RaiseFor(why, code, subject, message string) {
 func (a *Alarms) Put(alarm Alarm) {
 	alarm.Hint = alarmcode.Hint(alarm.Code, alarm.Cause)
 	a.mu.Lock()
-	key := alarmKey{alarm.Code, alarm.Subject}
+	key := alarm.key()
 	old, known := a.active[key]
 	full := !known && len(a.active) >= maxAlarms
 	if !full {
@@ -88,14 +94,15 @@ func (a *Alarms) Put(alarm Alarm) {
 }
 
 // Clear takes an alarm off the list, if it is there.
-func (a *Alarms) Clear(code, subject string) {
+func (a *Alarms) Clear(code, subject string) { a.remove(alarmKey{code: code, subject: subject}) }
+
+func (a *Alarms) remove(key alarmKey) {
 	a.mu.Lock()
-	key := alarmKey{code, subject}
 	_, known := a.active[key]
 	delete(a.active, key)
 	a.mu.Unlock()
 	if known {
-		a.log.Info("alarm cleared", "code", code, "subject", subject)
+		a.log.Info("alarm cleared", "code", key.code, "subject", key.subject)
 	}
 }
 
@@ -122,13 +129,27 @@ func (a *Alarms) Replace(code string, now map[string]string) {
 
 // ReplaceWith is Replace for alarms with further fields. It sets their codes and subjects.
 func (a *Alarms) ReplaceWith(code string, now map[string]Alarm) {
+	var list []Alarm
+	for subject, alarm := range now {
+		alarm.Subject = subject
+		list = append(list, alarm)
+	}
+	a.ReplaceAll(code, list)
+}
+
+// ReplaceAll is ReplaceWith for alarms that have their subjects.
+func (a *Alarms) ReplaceAll(code string, now []Alarm) {
+	byKey := make(map[alarmKey]Alarm, len(now))
+	for _, alarm := range now {
+		alarm.Code = code
+		byKey[alarm.key()] = alarm
+	}
 	for _, old := range a.List() {
-		if _, still := now[old.Subject]; old.Code == code && !still {
-			a.Clear(code, old.Subject)
+		if _, still := byKey[old.key()]; old.Code == code && !still {
+			a.remove(old.key())
 		}
 	}
-	for subject, alarm := range now {
-		alarm.Code, alarm.Subject = code, subject
+	for _, alarm := range byKey {
 		a.Put(alarm)
 	}
 }
@@ -148,7 +169,7 @@ func (a *Alarms) List() []Alarm {
 	list := slices.AppendSeq(make([]Alarm, 0, len(a.active)), maps.Values(a.active))
 	a.mu.Unlock()
 	slices.SortFunc(list, func(x, y Alarm) int {
-		return cmp.Or(x.Since.Compare(y.Since), cmp.Compare(x.Code, y.Code), cmp.Compare(x.Subject, y.Subject))
+		return cmp.Or(x.Since.Compare(y.Since), cmp.Compare(x.Code, y.Code), cmp.Compare(x.Subject, y.Subject), cmp.Compare(x.Name, y.Name))
 	})
 	return list
 }
@@ -164,7 +185,7 @@ func (a *Alarms) Messages() []*apiv1.Alarm {
 	for _, x := range a.List() {
 		m := &apiv1.Alarm{
 			Code: x.Code, Subject: x.Subject, Since: timestamppb.New(x.Since), Message: x.Message, Hint: x.Hint,
-			Cause: x.Cause, Reason: reasons.Message(x.Reason),
+			Cause: x.Cause, Reason: reasons.Message(x.Reason), Name: x.Name, Position: x.Position,
 		}
 		if !x.Deadline.IsZero() {
 			m.Deadline = timestamppb.New(x.Deadline)
@@ -172,9 +193,4 @@ func (a *Alarms) Messages() []*apiv1.Alarm {
 		list = append(list, m)
 	}
 	return list
-}
-
-// OfMirror reports whether an alarm is about a mirror, or about one of its commands.
-func OfMirror(a *apiv1.Alarm, m *apiv1.Mirror) bool {
-	return a.GetSubject() == m.GetName() && alarmcode.IsOfMirror(a.GetCode())
 }

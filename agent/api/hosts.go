@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -50,8 +51,8 @@ func HostProblemsWithAlarms(h *apiv1.Host, advice bool) (all []HostProblem) {
 		if text == "" { // it is not for this caller
 			text = "`syncagent status` on that host shows why"
 		}
-		if a.GetSubject() != "" {
-			text = a.GetSubject() + ": " + text
+		if which := cmp.Or(a.GetSubject(), a.GetPosition()); which != "" {
+			text = which + ": " + text
 		}
 		all = append(all, HostProblem{Line: a.GetCode() + ": " + text, Alarm: a})
 		if advice {

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
 	"syncagent/acl"
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
@@ -90,7 +92,9 @@ func (o Responder) report() *apiv1.HostReport {
 	}
 	alarms := o.Alarms.Messages()
 	r.MoreAlarms = int64(max(0, len(alarms)-maxHostAlarms))
-	for _, a := range alarms[:min(len(alarms), maxHostAlarms)] {
+	alarms = alarms[:min(len(alarms), maxHostAlarms)]
+	alarm.NameMirrors(alarms, mirrors)
+	for _, a := range alarms {
 		r.Alarms = append(r.Alarms, forOthers(a, mirrors))
 	}
 	nameSingleValues(r.GetAlarms(), o.Mirrors)
@@ -110,6 +114,7 @@ func (o Responder) policyReport() *apiv1.HostReport {
 func forOthers(a *apiv1.Alarm, mirrors []*apiv1.Mirror) *apiv1.Alarm {
 	out := &apiv1.Alarm{Code: a.GetCode(), Since: a.GetSince(), Hint: a.GetHint(), Subject: a.GetSubject(), Message: a.GetMessage(), Prefix: "/"}
 	out.Cause, out.Reason, out.Deadline = a.GetCause(), a.GetReason(), a.GetDeadline()
+	out.Name, out.Position = a.GetName(), a.GetPosition()
 	if out.GetCode() == alarmcode.MirrorOverdue && strings.HasPrefix(out.GetSubject(), "/") { // about a rollout, unless a mirror has that name
 		out.Prefix = out.GetSubject()
 	}
@@ -148,9 +153,10 @@ func ofTemplate(a *apiv1.Alarm, m *apiv1.Mirror) string {
 	return "the file is not up to date: syncagent status there says why"
 }
 
-// shortText returns a text in one line that a terminal shows as it is.
+// shortText returns a text in one line that a terminal shows as it is. Repeated spaces stay, since they may be part of a path.
 func shortText(s string) string {
-	s = strings.ToValidUTF8(strings.Join(strings.Fields(s), " "), "?")
+	breaksLine := func(r rune) bool { return r != ' ' && unicode.IsSpace(r) }
+	s = strings.ToValidUTF8(strings.Join(strings.FieldsFunc(s, breaksLine), " "), "?")
 	if len(s) > maxHostMessage {
 		s = strings.ToValidUTF8(s[:maxHostMessage], "") + "..."
 	}
@@ -196,8 +202,9 @@ func narrowed(r *apiv1.HostReport, mayRead func(prefix string) bool) *apiv1.Host
 	}
 	for _, a := range r.GetAlarms()[:min(len(r.GetAlarms()), maxHostAlarms)] {
 		seen := &apiv1.Alarm{Code: shortText(a.GetCode()), Since: a.GetSince(), Hint: shortText(a.GetHint()), Cause: shortText(a.GetCause())}
+		seen.Position = shortText(a.GetPosition())
 		if prefix, err := record.CleanPrefix(a.GetPrefix()); err == nil && mayRead(prefix) {
-			seen.Subject, seen.Prefix = shortText(a.GetSubject()), prefix
+			seen.Subject, seen.Name, seen.Prefix = shortText(a.GetSubject()), shortText(a.GetName()), prefix
 			seen.Message, seen.Reason = narrowedText(a.GetMessage(), a.GetReason(), mayRead)
 			if !seen.GetReason().GetWithheld() {
 				seen.Deadline = a.GetDeadline()

@@ -108,6 +108,9 @@ func TestReportIsForTheAsker(t *testing.T) {
 			t.Fatalf("%v, %v", r, err)
 		}
 		got := r.GetAlarms()[0].GetSubject() + " " + r.GetAlarms()[1].GetSubject()
+		if names := r.GetAlarms()[0].GetName() + " " + r.GetAlarms()[1].GetName(); names != want || r.GetAlarms()[1].GetPosition() == "" {
+			t.Errorf("a reader of %s gets the wrong names: %v", prefix, r)
+		}
 		if got != want || strings.Contains(r.String(), "is gone") != strings.Contains(want, "certs") {
 			t.Errorf("a reader of %s: %v", prefix, r)
 		}

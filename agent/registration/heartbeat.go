@@ -2,9 +2,10 @@ package registration
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
+
+	"syncagent/internal/alarmcode"
 )
 
 // beatGrace is how much longer than its TTL a heartbeat may go without a probe.
@@ -14,9 +15,9 @@ const beatGrace = 5 * time.Second
 type beat struct {
 	at        time.Time // before the first one: when the entry came
 	renewed   bool
-	failure   string
-	otherRole bool // in place of a failure of the probe, if that selects a role
-	due       bool // the next probe must not wait, and AwaitResume has not reported that
+	failure   fault // zero: none
+	otherRole bool  // in place of a failure of the probe, if that selects a role
+	due       bool  // the next probe must not wait, and AwaitResume has not reported that
 	last      renewal
 }
 
@@ -29,10 +30,10 @@ type renewal struct {
 // fault says why a heartbeat with this last beat is not renewed.
 func (b beat) fault(ttl time.Duration) error {
 	if time.Since(b.at) > ttl+beatGrace {
-		return errors.New("its probe does not run: `systemctl status syncagent-services` says why")
+		return errUnprobed
 	}
-	if b.failure != "" {
-		return errors.New(b.failure)
+	if b.failure != (fault{}) {
+		return b.failure
 	}
 	return nil
 }
@@ -56,10 +57,10 @@ func (r *Registry) Beat(ctx context.Context, name, failure string, ofGroups bool
 	case failure != "" && v.SelectsRole:
 		now.otherRole, now.last = true, renewal{}
 	case failure != "":
-		now.failure = failure
+		now.failure = fault{alarmcode.CauseProbeFails, failure}
 	default:
 		if expires, err := r.writeFor(ctx, v, v.TTL); err != nil {
-			now.failure = err.Error()
+			now.failure = fault{alarmcode.CauseUnwritten, err.Error()}
 		} else {
 			now.renewed, now.last = true, renewal{v.filled, expires}
 		}

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"syncagent/acl"
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 	"syncagent/sync/spec"
@@ -33,8 +35,8 @@ const (
 type Options struct {
 	Store *crdtstore.Store
 	Self  record.PublicKey
-	Dir   string                         // for its state
-	Alarm func(byPath map[string]string) // gets all that is wrong at present
+	Dir   string              // for its state
+	Alarm func([]alarm.Alarm) // gets all that is wrong at present
 	Log   *slog.Logger
 
 	Peers      func() []Peer
@@ -219,9 +221,10 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 	values := r.values(r.state.OfGroups)
 	var status []*apiv1.Registration
 	var paused []entry
-	faults, beats := map[string]string{}, map[entry]beat{}
+	var alarms []alarm.Alarm
+	beats := map[entry]beat{}
 	peers := sync.OnceValue(r.o.Peers)
-	for _, v := range values {
+	for i, v := range values {
 		var b beat
 		if v.TTL > 0 {
 			b = r.follow(ctx, v)
@@ -239,7 +242,7 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 			v.err, late = skewFaults(v.TTL, r.readers(v.path, peers()))
 		}
 		if late != nil {
-			faults[v.path] = "registration " + v.Name + ": " + late.Error()
+			alarms = append(alarms, alarmOf(v.Name, i, v.path, late))
 		}
 		if v.paused {
 			paused = append(paused, v.entry)
@@ -248,7 +251,7 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 		m.Registered, m.OtherRole = registered && !b.otherRole, b.otherRole
 		status = append(status, m)
 		if m.GetError() != "" && !errors.Is(v.err, errNoName) { // other alarms say why a host has not joined
-			faults[m.GetPath()] = "registration " + v.Name + ": " + m.GetError()
+			alarms = append(alarms, alarmOf(v.Name, i, m.GetPath(), v.err))
 		}
 	}
 	r.settled, r.beats, r.state.Paused = values, beats, paused
@@ -258,14 +261,15 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 		}
 		if err := r.remove(ctx, path, name); err != nil {
 			failed = fmt.Errorf("registration %s: its value cannot be deleted: %w", name, err)
-			faults[path] = failed.Error()
+			i := slices.IndexFunc(values, func(v value) bool { return v.Name == name })
+			alarms = append(alarms, alarmOf(name, i, path, fault{alarmcode.CauseUndeleted, "its value cannot be deleted: " + err.Error()}))
 		}
 	}
 	r.state.keepDeletes(status)
 	r.status.Store(&status)
 	r.everWritten.Store(new(r.state.everWritten()))
 	if ctx.Err() == nil {
-		r.o.Alarm(faults)
+		r.o.Alarm(alarms)
 	}
 	return errors.Join(failed, r.state.save())
 }

@@ -4,15 +4,17 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"syncagent/acl"
+	"syncagent/agent/alarm"
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/sync/spec"
 )
@@ -24,7 +26,7 @@ type testHost struct {
 	key    ed25519.PrivateKey
 	serial int
 	peers  []Peer
-	alarms map[string]string
+	alarms []alarm.Alarm
 	judged bool // JudgeClock was called
 	clock  shiftedClock
 }
@@ -58,7 +60,7 @@ func newTestHost(t *testing.T, e spec.Registration) *testHost {
 	})
 	e.Name, e.TTL = "web", spec.Duration(time.Minute)
 	h.Registry = New([]spec.Registration{e}, Options{
-		Store: store, Self: self, Dir: t.TempDir(), Log: log, Alarm: func(byPath map[string]string) { h.alarms = maps.Clone(byPath) },
+		Store: store, Self: self, Dir: t.TempDir(), Log: log, Alarm: func(all []alarm.Alarm) { h.alarms = all },
 		Peers: func() []Peer { return h.peers }, JudgeClock: func(time.Time) { h.judged = true },
 	})
 	h.rename("a")
@@ -162,6 +164,35 @@ func TestFailingProbeRaisesAnAlarmUnlessItSelectsARole(t *testing.T) {
 	}
 }
 
+func TestAlarmsNameEachRegistrationWithItsCause(t *testing.T) {
+	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
+	minute := spec.Duration(time.Minute)
+	h.Configure([]spec.Registration{
+		{Name: "web", Path: "/web/{self}", Text: "up", TTL: minute},
+		{Name: "twin", Path: "/web/{self}", Text: "up"},
+		{Name: "triplet", Path: "/web/{self}", Text: "up"},
+		{Path: "/db/{self}", Text: spec.Address, Network: "127.255.255.255/32"},
+		{Name: "idle", Path: "/idle/{self}", Text: "up", TTL: minute},
+	})
+	h.look()
+	h.beats[h.settled[4].entry] = beat{at: time.Now().Add(-time.Hour)}
+	h.probed("down")
+	list := alarm.New(slog.New(slog.DiscardHandler))
+	list.ReplaceAll(alarmcode.RegistrationFailing, h.alarms)
+	var got []string
+	for _, a := range list.Messages() {
+		got = append(got, a.GetPosition()+" "+a.GetName()+" "+a.GetCause())
+	}
+	slices.Sort(got)
+	want := []string{
+		"registrations[0] web probe-fails", "registrations[1] twin clash", "registrations[2] triplet clash",
+		"registrations[3]  no-address", "registrations[4] idle unprobed",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestSkewThatIsTooLargeForTheTTLRaisesAnAlarm(t *testing.T) {
 	h := newTestHost(t, spec.Registration{Path: "/web/{self}", Text: "up"})
 	h.probed("")
@@ -176,7 +207,11 @@ func TestSkewThatIsTooLargeForTheTTLRaisesAnAlarm(t *testing.T) {
 	} {
 		h.peers = []Peer{c.peer}
 		h.look()
-		if got := h.alarms["/web/a"]; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		got := ""
+		if len(h.alarms) == 1 && h.alarms[0].Subject == "/web/a" && h.alarms[0].Cause == alarmcode.CauseSkew {
+			got = h.alarms[0].Message
+		}
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s, %s: got the alarm %q, want %q", c.peer.Name, c.peer.Skew, got, c.want)
 		}
 		if failure := h.Status()[0].GetError(); (failure != "") != strings.Contains(c.want, "ahead") { // `resume` fails with it

@@ -2,10 +2,10 @@ package registration
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/internal/sys/pause"
 )
@@ -75,13 +75,15 @@ const leastSkew = 2 * time.Second
 // skewFaults returns errors if the clock of a reader is too far off for a heartbeat. A renewal comes when two thirds of the TTL are left,
 // less the time of the probe. A reader that is ahead loses the value in between, and one that is behind keeps a dead host.
 func skewFaults(ttl time.Duration, readers []Peer) (early, late error) {
-	const advice = "compare the clocks (date -u), and fix the time service where it is wrong"
+	skewed := func(p Peer, how string) error {
+		return fault{alarmcode.CauseSkew, "the clock of " + p.Name + " is " + how + ": compare the clocks (date -u), and fix the time service where it is wrong"}
+	}
 	for _, p := range readers {
 		switch {
 		case p.Skew > max(ttl/2, leastSkew):
-			early = fmt.Errorf("the clock of %s is ahead of this host's by more than half of the ttl, so the value expires there too early: %s", p.Name, advice)
+			early = skewed(p, "ahead of this host's by more than half of the ttl, so the value expires there too early")
 		case -p.Skew > ttl:
-			late = fmt.Errorf("the clock of %s is behind this host's by more than the ttl, so the value would expire there too late: %s", p.Name, advice)
+			late = skewed(p, "behind this host's by more than the ttl, so the value would expire there too late")
 		}
 	}
 	return early, late

@@ -8,14 +8,10 @@ import (
 	"slices"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
 	"syncagent/internal/selfpath"
 	"syncagent/sync/spec"
-)
-
-var (
-	errNoName = errors.New("the policy has no name for this host yet")
-	errClash  = errors.New("an earlier entry of this host has the same name or path")
 )
 
 // filled is the path and the text of an entry without placeholders.
@@ -46,7 +42,7 @@ func (r *Registry) values(ofGroups []entry) (all []value) {
 		case slices.ContainsFunc(all, clashes):
 			v.path, v.err = "", errClash
 		case v.err == nil && !policy.MayWritePath(r.o.Self, v.path):
-			v.err = errors.New("the policy has no rule that lets this host write its path: add one with `syncagent acl edit`")
+			v.err = errNoRule
 		}
 		all = append(all, v)
 	}
@@ -60,7 +56,7 @@ func (e entry) fill(name string) (filled, error) {
 	}
 	address, err := addressFor(e.Network, e.Path, e.Text)
 	if err != nil {
-		return filled{}, err
+		return filled{}, fault{alarmcode.CauseNoAddress, err.Error()}
 	}
 	expand := func(text string) string { return selfpath.Expand(spec.Unescaped(fillAddress(text, address)), name) }
 	f := filled{expand(e.Path), expand(e.Text), address}

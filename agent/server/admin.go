@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -21,7 +20,6 @@ import (
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/sys/dirsize"
-	"syncagent/internal/text/printable"
 )
 
 // service serves all services but KV, Writes and Erasures. The calls that ask other hosts come from its Querier.
@@ -164,6 +162,7 @@ func (s *service) status() *apiv1.StatusResponse {
 		r.OwnHistory = ownHistory(h)
 	}
 	r.Mirrors, r.Triggers = s.Mirrors.Status()
+	alarm.NameMirrors(r.Alarms, r.Mirrors)
 	r.Registrations = s.Registrations.Status()
 	return r
 }
@@ -179,7 +178,7 @@ func publicStatus(r *apiv1.StatusResponse) *apiv1.StatusResponse {
 		Peers: publicPeers(r.Peers), NotSynced: r.NotSynced,
 	}
 	for _, a := range r.Alarms {
-		seen := &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint, Cause: a.Cause}
+		seen := &apiv1.Alarm{Code: a.Code, Since: a.Since, Hint: a.Hint, Cause: a.Cause, Name: a.Name, Position: a.Position}
 		if i := slices.IndexFunc(r.Mirrors, func(m *apiv1.Mirror) bool { return alarm.OfMirror(a, m) }); i >= 0 {
 			seen.Subject = publicName(r.Mirrors[i], i)
 		}
@@ -218,12 +217,7 @@ func publicPeers(list []*apiv1.Peer) []*apiv1.Peer {
 
 // publicName is what the ith mirror is called where names of paths do not belong: without a name of its own it is called
 // by its prefix or directory elsewhere.
-func publicName(m *apiv1.Mirror, i int) string {
-	if m.GetName() == m.GetPrefix() || m.GetName() == m.GetDir() {
-		return fmt.Sprintf("mirrors[%d]", i)
-	}
-	return printable.Text(m.GetName())
-}
+func publicName(m *apiv1.Mirror, i int) string { return cmp.Or(alarm.MirrorNames(m, i)) }
 
 func (s *service) Compact(ctx context.Context, r *connect.Request[apiv1.CompactRequest]) (*connect.Response[apiv1.CompactResponse], error) {
 	h, err := s.Store.Measure(ctx)

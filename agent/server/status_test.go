@@ -14,7 +14,7 @@ import (
 var publicFields = strings.Fields(`
 	name peer_id network version uptime_s ready entries view_digest block_digest blocks heads pending missing_entries
 	withheld_entries policy_serial policy_hash disk_free disk_used paused not_synced
-	alarms alarms.code alarms.since alarms.hint alarms.cause
+	alarms alarms.code alarms.since alarms.hint alarms.cause alarms.name alarms.position
 	peers peers.peer_id peers.alias peers.name peers.version peers.connected peers.addr peers.error peers.lag_blocks peers.equal
 	peers.last_sync_s peers.rtt_ms peers.clock_skew_ms peers.policy_serial
 	mirrors mirrors.name mirrors.mode mirrors.state mirrors.cause mirrors.files mirrors.pending

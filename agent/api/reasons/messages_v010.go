@@ -151,23 +151,13 @@ func placesInAll[M any](messages ...*M) (all []place) {
 	return all
 }
 
-var (
-	// deadline matches the end of the alarm about a stopped change.
-	deadline = lazyregexp.New(`; after ([^;]+) a new host may not get the last good files$`)
-	// preamble matches what a message says before its cause: which mirror failed, how many paths it concerns, or what the agent does now.
-	preamble = lazyregexp.New(`^(mirror [^:]+: )?(halted: |[^:]+: \d+, first /.*?: |[^:;]+ stay in (force|use): )?`)
-)
+// deadline matches the end of the alarm about a stopped change.
+var deadline = lazyregexp.New(`; after ([^;]+) a new host may not get the last good files$`)
 
-// parseMessage returns the reason in the message of an alarm, or in the error of a mirror.
+// parseMessage returns the wait or the lock that the message of an alarm, or the error of a mirror, names. Other failures get no reason:
+// a path may have any characters, so their texts do not show where the path ends and the cause begins.
 func parseMessage(text string) holdup.Reason {
-	text = deadline().ReplaceAllString(text, "")
-	if r := holdup.FindV010(text); !r.IsZero() {
-		return r
-	}
-	if cause := preamble().ReplaceAllString(text, ""); cause != text {
-		return holdup.Fault(cause)
-	}
-	return holdup.Reason{}
+	return holdup.FindV010(deadline().ReplaceAllString(text, ""))
 }
 
 // addFacts adds the fields beside the reasons that 0.10.0 has only in its texts.
@@ -181,6 +171,7 @@ func addFacts(message any) {
 		mirrors = []*apiv1.Mirror{m.GetMirror()}
 	case *apiv1.HostReport:
 		alarms = m.GetAlarms()
+		addNames(alarms)
 	case *apiv1.HostsResponse:
 		for _, h := range m.GetHosts() {
 			alarms = append(alarms, h.GetReport().GetAlarms()...)
@@ -199,6 +190,15 @@ func addFacts(message any) {
 			if t, err := time.Parse(time.DateTime+" UTC", match[1]); err == nil {
 				a.Deadline = timestamppb.New(t)
 			}
+		}
+	}
+}
+
+// addNames names the mirrors whose subject cannot be a path.
+func addNames(alarms []*apiv1.Alarm) {
+	for _, a := range alarms {
+		if alarmcode.IsOfMirror(a.GetCode()) && !strings.Contains(a.GetSubject(), "/") {
+			a.Name = a.GetSubject()
 		}
 	}
 }
