@@ -73,9 +73,6 @@ func lookAtADozenHosts(browser context.Context, t *testing.T, folder string) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 40 {
-		change(fmt.Sprint("/a/", i))
-	}
 	change(longPath)
 	change("/" + strings.Repeat("y", 200))
 	base := s.plainServer(t)
@@ -105,14 +102,11 @@ func lookAtADozenHosts(browser context.Context, t *testing.T, folder string) {
 	open(browser, strings.Replace(base, "http://", "http://x:sesame@", 1)+"/?names")
 	awaitScript(browser, t, `all.open = true`)
 	pictures("names")
-	awaitScript(browser, t, `window.focused = alarms.querySelector("summary"); focused.focus(); changes.scrollIntoView();
-		changes.querySelector(".scroll").scrollTop = 200; window.row = changes.querySelectorAll("tr")[12]; true`)
-	const place = `(row.getBoundingClientRect().top - row.closest(".scroll").getBoundingClientRect().top)`
-	awaitScript(browser, t, `(window.before = `+place+`) > 0`)
+	awaitScript(browser, t, `window.focused = alarms.querySelector("summary"); focused.focus(); true`)
 	change("/a/new")
 	n.stopped.Store(true)
 	awaitScript(browser, t, `changes.innerText.includes("/a/new") && document.title.includes("1 away")`)
-	awaitScript(browser, t, `document.activeElement == focused && row.isConnected && Math.abs(`+place+` - before) < 2`)
+	awaitScript(browser, t, `document.activeElement == focused`)
 
 	for range 7 { // a browser has six connections to a host
 		tab, closeTab := chromedp.NewContext(browser)

@@ -1,8 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"strings"
 
+	"syncagent/agent/alarm"
+	"syncagent/agent/api"
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
@@ -67,4 +70,25 @@ func alarmText(a *apiv1.Alarm) (text, detail string) {
 		detail = message
 	}
 	return strings.TrimPrefix(a.GetSubject()+": "+text, ": "), detail
+}
+
+// whichOne returns what the viewer knows the mirror or the registration of an alarm by. It is empty for other alarms, and for one of
+// 0.10.0 that is known only by a path which the viewer may not see.
+func whichOne(a *apiv1.Alarm) string {
+	if !alarm.TakesName(a.GetCode()) {
+		return ""
+	}
+	return cmp.Or(a.GetName(), a.GetSubject(), a.GetPosition())
+}
+
+// problemLines returns the problems of a host for the table of all hosts. The cause stands in for a message that the viewer may not see.
+func problemLines(h *apiv1.Host) (lines []string) {
+	for _, p := range api.HostProblemsWithAlarms(h, false) {
+		if a := p.Alarm; a != nil && a.GetMessage() == "" {
+			text, _ := alarmText(a)
+			p.Line = a.GetCode() + ": " + strings.TrimPrefix(whichOne(a)+": "+text, ": ")
+		}
+		lines = append(lines, p.Line)
+	}
+	return lines
 }

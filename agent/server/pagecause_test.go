@@ -9,6 +9,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/holdup"
 )
 
 // publicRow returns the row that the HTTP port shows for an alarm of another host.
@@ -37,26 +38,23 @@ func TestPageNamesOnlyTheRealCause(t *testing.T) {
 }
 
 func TestPageLeadsWithTheCauseOfAMessage(t *testing.T) {
-	for _, c := range []struct{ before, cause string }{
-		{"mirror /etc/nginx: some paths could not be mirrored: 1, first /nginx/a.conf: ", "the check refused it: exit status 1"},
-		{"some paths could not be mirrored: 12, first /a b/c:80: ", "permission denied"},
-		{"mirror /my site: files stay until somebody confirms their removal or removes them: 2, first /a: ", "it may not be read"},
-		{"mirror /srv: ", "too many files would be removed at once: 9 mirror /srv: some paths could not be mirrored: 1, first /a: is a directory"},
-		{"mirror /srv: halted: ", "it is gone"},
-		{"the old settings stay in force: ", "line 3: unknown key"},
-		{"", "the new TLS files are invalid; the old ones stay in use: no certificate"},
-		{"", "held back: web1: the check refused it"},
-	} {
-		message := c.before + c.cause
-		status := &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{{Subject: "web", Message: message}}}
-		reasons.FromV010(status, true)
-		page := shownPage(t, status, true)
-		if !strings.Contains(page, `class="text">web: `+c.cause+"<") {
-			t.Errorf("the closed row for %q is not %q", message, c.cause)
-		}
-		if strings.Contains(page, `class="detail">`+message+"<") != (c.before != "") {
-			t.Errorf("the open row must show %q exactly once", message)
-		}
+	const message = "some paths could not be mirrored: 1, first /a: permission denied"
+	a := &apiv1.Alarm{Subject: "web", Message: message, Reason: reasons.Message(holdup.Fault("permission denied"))}
+	page := shownPage(t, &apiv1.StatusResponse{Alarms: []*apiv1.Alarm{a}}, true)
+	if !strings.Contains(page, `class="text">web: permission denied<`) || !strings.Contains(page, `class="detail">`+message+"<") {
+		t.Error(page)
+	}
+}
+
+// The alarm is one of 0.10.0, which has only its text.
+func TestPageShowsAPathAsItIs(t *testing.T) {
+	const message = "mirror /srv: some paths could not be mirrored: 1, first /a  `b`: syncagent status: permission denied"
+	report := &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Subject: "web", Message: message, Prefix: "/"}}}
+	reasons.FromV010(report, true)
+	hosts := fleet.SeenBy([]*apiv1.Host{{}, {PeerId: "1", Report: report}}, func(string) bool { return true })
+	page, err := newPageData(&apiv1.StatusResponse{Peers: []*apiv1.Peer{{PeerId: "1"}}}, hosts).render("page")
+	if err != nil || !strings.Contains(string(page), `class="text">web: `+message+"<") || !strings.Contains(string(page), `"Problem">: web: `+message+"<") {
+		t.Error(string(page), err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	resultsEvery = 10 * time.Second
 	// listPace is the share of its time that the page spends on listing changes at most: one part in so many.
 	listPace = 20
+	// resultsPatience is how long a page that loads waits for the results. They take a second if one host is still at work.
+	resultsPatience = 3 * time.Second / 2
 )
 
 // pageChange is a row of `syncagent log`, without its message.
@@ -23,24 +26,23 @@ type pageChange struct{ ID, Time, Who, Changed, Result string }
 
 // pageLog has the last changes for all viewers.
 type pageLog struct {
+	patience time.Duration // resultsPatience, except in tests
+
 	mu      sync.Mutex
 	rows    []*apiv1.LoggedChange
 	listed  time.Time     // when rows were read
 	took    time.Duration // to read them
 	results map[string]*apiv1.ChangeResult
-	asked   time.Time // when the hosts were last asked
-	newest  string    // the ID of the first row at that time
-	asking  bool
+	asked   time.Time     // when the hosts were last asked
+	newest  string        // the ID of the first row at that time
+	asking  chan struct{} // is closed when the hosts have answered; nil: they are not being asked
 }
 
 // changes puts the last changes into words, newest first. Without names they name no path.
 func (p *statusPage) changes(names bool) (list []pageChange) {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
-	if began := time.Now(); began.Sub(p.log.listed) >= listPace*p.log.took || p.log.took < time.Millisecond {
-		p.listChanges()
-		p.log.listed, p.log.took = began, time.Since(began)
-	}
+	p.refreshLog()
 	for _, c := range p.log.rows {
 		c.Result = nil
 		if c.GetCurrent() {
@@ -52,6 +54,30 @@ func (p *statusPage) changes(names bool) (list []pageChange) {
 		})
 	}
 	return list
+}
+
+// awaitResults asks for the results if that is due, and waits for them.
+func (p *statusPage) awaitResults(ctx context.Context) {
+	p.log.mu.Lock()
+	p.refreshLog()
+	asking := p.log.asking
+	p.log.mu.Unlock()
+	if asking == nil {
+		return
+	}
+	select {
+	case <-asking:
+	case <-time.After(p.log.patience):
+	case <-ctx.Done():
+	}
+}
+
+// refreshLog calls listChanges as often as listPace allows. The caller has locked the log.
+func (p *statusPage) refreshLog() {
+	if began := time.Now(); began.Sub(p.log.listed) >= listPace*p.log.took || p.log.took < time.Millisecond {
+		p.listChanges()
+		p.log.listed, p.log.took = began, time.Since(began)
+	}
 }
 
 // listChanges reads the rows, and starts to ask for their results if that is due. The caller has locked the log.
@@ -73,15 +99,16 @@ func (p *statusPage) listChanges() {
 		rows = append(rows, log.Message(c))
 	}
 	l.rows = rows
-	if len(rows) == 0 || l.asking || (l.newest == rows[0].GetId() && time.Since(l.asked) < resultsEvery) {
+	if len(rows) == 0 || l.asking != nil || (l.newest == rows[0].GetId() && time.Since(l.asked) < resultsEvery) {
 		return
 	}
-	l.asking, l.asked, l.newest = true, time.Now(), rows[0].GetId()
+	l.asking, l.asked, l.newest = make(chan struct{}), time.Now(), rows[0].GetId()
 	go func() {
 		results := changelog.Results(access.WithCaller(p.stop, agent), s.Querier, s.Store.Policy(), listing.Changes[:min(len(rows), defaultChanges)])
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.asking, l.results = false, map[string]*apiv1.ChangeResult{}
+		close(l.asking)
+		l.asking, l.results = nil, map[string]*apiv1.ChangeResult{}
 		for i, r := range results {
 			l.results[rows[i].GetId()] = r
 		}

@@ -66,6 +66,8 @@ type pageData struct {
 	Names  bool // of paths are shown
 	Token  bool // there is one that lets them be shown
 	Socket string
+	// NamesRefused says that the viewer has asked for names of paths, and that there is no token to ask for.
+	NamesRefused bool
 
 	Now                         time.Time
 	Started, Free, Used, Memory string
@@ -87,8 +89,9 @@ type pageHost struct {
 	Problems                                                 []string
 	LastHeard                                                time.Time // if it is away; zero: not known
 
-	alarms  []*apiv1.Alarm
-	stopped bool // it is an invited host that has signed off
+	alarms     []*apiv1.Alarm
+	moreAlarms int64 // that its report has no room for
+	stopped    bool  // it is an invited host that has signed off
 }
 
 // pagePrefix is a first segment and how many entries lie below it.
@@ -119,7 +122,7 @@ func newPageData(s *apiv1.StatusResponse, hosts []*apiv1.Host) *pageData {
 		own.describe(hosts[0])
 	}
 	if len(s.GetAlarms()) > 0 { // they are newer than its report, and not shortened
-		own.setAlarms(s.GetAlarms())
+		own.setAlarms(s.GetAlarms(), 0)
 	}
 	v.Hosts = append(v.Hosts, own)
 	for _, p := range s.GetPeers() {
@@ -206,18 +209,18 @@ func (p *pageHost) describe(h *apiv1.Host) {
 	case apiv1.HostState_HOST_STATE_ALARM:
 		p.Level = "bad"
 	}
-	p.Behind, p.Problems = api.HostBehind(h), api.HostProblems(h, false)
+	p.Behind, p.Problems = api.HostBehind(h), problemLines(h)
 	p.Version = cmp.Or(p.Version, h.GetVersion())
 	p.Serial = cmp.Or(p.Serial, h.GetReport().GetPolicySerial())
 	p.stopped = h.GetStopped()
 	p.LastHeard = timeOf(h.GetLastHeard())
 	if alarms := h.GetReport().GetAlarms(); len(alarms) > 0 {
-		p.setAlarms(alarms)
+		p.setAlarms(alarms, h.GetReport().GetMoreAlarms())
 	}
 }
 
-func (p *pageHost) setAlarms(alarms []*apiv1.Alarm) {
-	p.alarms = alarms
+func (p *pageHost) setAlarms(alarms []*apiv1.Alarm, more int64) {
+	p.alarms, p.moreAlarms = alarms, more
 	p.State, p.Level = "alarm", "bad"
 }
 

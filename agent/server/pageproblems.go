@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fleet"
-	"syncagent/internal/alarmcode"
 )
 
 const (
@@ -27,6 +27,7 @@ type pageProblem struct {
 	Kind, Level  string // Kind is the code of an alarm, or the state of a host
 	Text         string
 	Detail, Hint string     // shown when the row is open
+	Stock        bool       // see pageCase
 	Hosts        []pageCase // one case of each host, the latest first
 	Variants     []pageCase // all cases, if their texts differ
 }
@@ -35,10 +36,27 @@ type pageProblem struct {
 type pageCase struct {
 	Host, Text   string
 	Detail, Hint string
-	Mirrors      []string  // that have the problem, as far as the viewer may know. They must not part a row
+	Stock        bool      // Text and Detail are the same for every such problem, so they have no path
 	Since        time.Time // zero: not known
 
 	kind, level string
+
+	// The mirrors or registrations that have the problem. They must not part a row.
+	names   []string
+	unnamed int  // those that the viewer has no name for
+	partial bool // the host has not sent all of its alarms
+}
+
+// Which lists the mirrors or registrations that have the problem. A list that is not complete says so.
+func (c pageCase) Which() string {
+	list := slices.Sorted(slices.Values(c.names))
+	if c.unnamed > 0 {
+		list = append(list, fmt.Sprint(c.unnamed, " without a name"))
+	}
+	if c.partial && len(list) > 0 {
+		list = append(list, "perhaps more")
+	}
+	return strings.Join(list, ", ")
 }
 
 // Away reports whether Since is when the host was last heard.
@@ -61,23 +79,29 @@ var stateProblems = map[string]struct{ text, hint string }{
 	"behind":     {"lacks changes, or is still starting", "if this lasts, run syncagent doctor there"},
 }
 
-// hiddenMessage comes before the advice for an alarm whose message the viewer may not see, because that advice may refer to it.
-const hiddenMessage = "for the message, run syncagent hosts -l, or syncagent status on that host"
+// hiddenMessage comes before the advice for an alarm whose message the viewer may not see, because that advice may refer to it. Other
+// hosts may have no right to the message.
+const hiddenMessage = "for the message, run syncagent status on that host"
 
 // cases returns the problems of a host.
 func (p *pageHost) cases() (all []pageCase) {
 	for _, a := range p.alarms {
 		c := pageCase{Host: p.Name, Since: timeOf(a.GetSince()), kind: a.GetCode(), level: "bad", Hint: a.GetHint()}
 		c.Text, c.Detail = alarmText(a)
-		name := mirrorName(a)
-		if a.GetMessage() == "" {
-			name = a.GetSubject() // the text lacks it
+		c.Stock, c.partial = a.GetMessage() == "", p.moreAlarms > 0
+		if c.Stock {
 			c.Hint = strings.TrimSuffix(hiddenMessage+"; then: "+c.Hint, "; then: ")
 		}
-		if name != "" {
-			c.Mirrors = []string{name}
+		if name := whichOne(a); name != "" {
+			c.names = []string{name}
+		} else if alarm.TakesName(a.GetCode()) {
+			c.unnamed = 1
 		}
 		all = append(all, c)
+	}
+	if p.moreAlarms > 0 {
+		text := "this page lacks " + api.Counted(p.moreAlarms, "later alarm")
+		all = append(all, pageCase{Host: p.Name, Text: text, kind: "more alarms", level: "bad", Hint: "syncagent status on that host lists all"})
 	}
 	if about, is := stateProblems[p.State]; is {
 		if p.stopped { // many of these must not hide one that has failed
@@ -89,21 +113,12 @@ func (p *pageHost) cases() (all []pageCase) {
 	return all
 }
 
-// mirrorName returns the name of the mirror that an alarm is about. It is empty for other alarms, and for a mirror that is called by
-// its prefix or directory.
-func mirrorName(a *apiv1.Alarm) string {
-	if !alarmcode.IsOfMirror(a.GetCode()) || strings.Contains(a.GetSubject(), "/") {
-		return ""
-	}
-	return a.GetSubject()
-}
-
-// publicHosts is publicStatus for the answers of hosts. It keeps the names of mirrors, as their own hosts' pages do.
+// publicHosts is publicStatus for the answers of hosts. It keeps the names of mirrors and registrations, as their own hosts' pages do.
 func publicHosts(hosts []*apiv1.Host) []*apiv1.Host {
 	public := fleet.SeenBy(hosts, func(string) bool { return false })
 	for i, h := range public {
 		for j, a := range h.GetReport().GetAlarms() {
-			a.Subject = mirrorName(hosts[i].GetReport().GetAlarms()[j])
+			a.Name = hosts[i].GetReport().GetAlarms()[j].GetName()
 		}
 	}
 	return public
@@ -166,7 +181,8 @@ func newProblem(cases []pageCase) pageProblem {
 	var hosts []pageCase
 	for _, c := range cases {
 		if last := len(hosts) - 1; last >= 0 && hosts[last].Host == c.Host {
-			hosts[last].Mirrors = slices.Concat(hosts[last].Mirrors, c.Mirrors)
+			hosts[last].names = slices.Concat(hosts[last].names, c.names)
+			hosts[last].unnamed += c.unnamed
 		} else {
 			hosts = append(hosts, c)
 		}
@@ -175,7 +191,9 @@ func newProblem(cases []pageCase) pageProblem {
 	slices.SortStableFunc(hosts, func(a, b pageCase) int { return minute(b).Compare(minute(a)) })
 	first := hosts[0]
 	key := strings.Join([]string{first.kind, first.Text, first.Detail}, " ")
-	return pageProblem{Key: key, Kind: first.kind, Level: first.level, Text: first.Text, Detail: first.Detail, Hint: first.Hint, Hosts: hosts}
+	return pageProblem{
+		Key: key, Kind: first.kind, Level: first.level, Text: first.Text, Detail: first.Detail, Hint: first.Hint, Stock: first.Stock, Hosts: hosts,
+	}
 }
 
 // countProblems puts the numbers of hosts with a problem into the badge, after what judge has found about this host.

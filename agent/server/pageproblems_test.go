@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"syncagent/agent/alarm"
+	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/agent/fleet"
@@ -93,10 +95,10 @@ func TestStatusOfASiteThatIsCutOff(t *testing.T) {
 
 func TestPageExplainsAnAlarmWhoseMessageItHides(t *testing.T) {
 	hidden := pageOf("ok mirror-held:").Problems[0]
-	if hidden.Text != alarmcode.Of(alarmcode.MirrorHeld).Means || !strings.Contains(hidden.Hint, "syncagent hosts -l") {
+	if hidden.Text != alarmcode.Of(alarmcode.MirrorHeld).Means || !strings.Contains(hidden.Hint, hiddenMessage) {
 		t.Errorf("without a message: %+v", hidden)
 	}
-	if unknown := pageOf("ok of-a-later-release:").Problems[0]; !strings.Contains(unknown.Hint, "syncagent hosts -l") {
+	if unknown := pageOf("ok of-a-later-release:").Problems[0]; !strings.Contains(unknown.Hint, hiddenMessage) {
 		t.Errorf("with an unknown code: %+v", unknown)
 	}
 	if shown := pageOf("ok mirror-held:why").Problems[0]; shown.Text != "why" || shown.Hint != "" {
@@ -119,16 +121,30 @@ func TestPageNamesRelaysOnlyWhereAllMembersAreDialled(t *testing.T) {
 }
 
 func TestPlainPageNamesEveryFailingMirrorOfAnotherHost(t *testing.T) {
-	var alarms []*apiv1.Alarm
-	for _, subject := range []string{"/SECRET", "haproxy", "nginx"} {
-		alarms = append(alarms, &apiv1.Alarm{Code: alarmcode.MirrorIncomplete, Subject: subject, Message: "SECRET", Prefix: "/SECRET"})
+	mirrors := []*apiv1.Mirror{
+		{Name: "/SECRET", Prefix: "/SECRET"},
+		{Name: "haproxy"},
+		{Name: "nginx/sites"},
+		{Name: "/SECRET/{self}", Prefix: "/SECRET/web1"},
+		{Name: "/srv/SECRET", Dir: "/srv/SECRET"}, // it runs in a terminal
 	}
-	alarms = append(alarms, &apiv1.Alarm{Code: alarmcode.Corrupt, Subject: "SECRET", Prefix: "/"})
-	hosts := []*apiv1.Host{{}, {PeerId: "1", Report: &apiv1.HostReport{Alarms: alarms}}}
-	s := &apiv1.StatusResponse{Peers: []*apiv1.Peer{{PeerId: "1"}}}
-	page, err := newPageData(s, publicHosts(hosts)).render("page")
-	if err != nil || !strings.Contains(string(page), "(haproxy, nginx)") || strings.Contains(string(page), "SECRET") {
-		t.Error(string(page), err)
+	current := func(r *apiv1.HostReport) { alarm.NameMirrors(r.GetAlarms(), mirrors) }
+	for want, prepare := range map[string]func(*apiv1.HostReport){
+		"(haproxy, mirrors[0], mirrors[3], mirrors[4], nginx/sites)": current,
+		"(haproxy, 4 without a name)":                                func(r *apiv1.HostReport) { reasons.FromV010(r, true) },
+		"nginx/sites, perhaps more)":                                 func(r *apiv1.HostReport) { current(r); r.MoreAlarms = 1 },
+		"this page lacks 2 later alarms":                             func(r *apiv1.HostReport) { r.MoreAlarms = 2 },
+	} {
+		report := &apiv1.HostReport{Alarms: []*apiv1.Alarm{{Code: alarmcode.Corrupt, Subject: "SECRET", Prefix: "/"}}}
+		for _, m := range mirrors {
+			report.Alarms = append(report.Alarms, &apiv1.Alarm{Code: alarmcode.MirrorIncomplete, Subject: m.GetName(), Message: "SECRET", Prefix: "/SECRET"})
+		}
+		prepare(report)
+		s := &apiv1.StatusResponse{Peers: []*apiv1.Peer{{PeerId: "1"}}}
+		page, err := newPageData(s, publicHosts([]*apiv1.Host{{}, {PeerId: "1", Report: report}})).render("page")
+		if err != nil || !strings.Contains(string(page), want) || strings.Contains(string(page), "SECRET") {
+			t.Errorf("want %q: %s, %v", want, page, err)
+		}
 	}
 }
 

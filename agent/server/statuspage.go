@@ -54,7 +54,7 @@ type statusPage struct {
 }
 
 func newStatusPage(stop context.Context, s *service, o PageOptions) *statusPage {
-	p := &statusPage{PageOptions: o, service: s, stop: stop, hosts: s.NewBoard()}
+	p := &statusPage{PageOptions: o, service: s, stop: stop, hosts: s.NewBoard(), log: pageLog{patience: resultsPatience}}
 	p.streams.set(pageStreams)
 	return p
 }
@@ -93,7 +93,8 @@ func (p *statusPage) handler() http.HandlerFunc {
 				return
 			}
 		}
-		if !full && r.URL.Query().Has("names") && p.Token() != "" {
+		lacksNames := !full && r.URL.Query().Has("names")
+		if lacksNames && p.Token() != "" {
 			requireToken(w, "the password is the token of api.token_file")
 			return
 		}
@@ -107,7 +108,11 @@ func (p *statusPage) handler() http.HandlerFunc {
 			p.events(w, r, full, func() bool { return !full || c.Control || p.knows(r) })
 			return
 		}
-		html, err := p.data(full, loadPatience).render("page")
+		p.hosts.Hosts(p.stop, 0) // starts the questions, so that the two waits do not add up
+		p.awaitResults(r.Context())
+		v := p.data(full, loadPatience)
+		v.NamesRefused = lacksNames
+		html, err := v.render("page")
 		if err != nil {
 			http.Error(w, "the page cannot be shown", http.StatusInternalServerError)
 			return

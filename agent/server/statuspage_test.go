@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -17,6 +18,7 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/fake"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/record"
 )
 
 // TestPageView holds the one word for each state, and what is left out for who may not see names of paths.
@@ -106,6 +108,18 @@ func httpGet(t *testing.T, target, host string) (*http.Response, string) {
 	var b strings.Builder
 	_, _ = bufio.NewReader(response.Body).WriteTo(&b)
 	return response, b.String()
+}
+
+func TestStatusPageHasResultsAtItsFirstLoad(t *testing.T) {
+	s := startServer(t)
+	s.page.log.patience = time.Minute
+	s.fake.Clock = record.NewHLC(time.Now())
+	if _, err := s.client.KV.Put(t.Context(), put("/a", "1")); err != nil {
+		t.Fatal(err)
+	}
+	if _, page := s.do(t, http.MethodGet, "/", ""); !strings.Contains(page, `data-l="Result">live on`) {
+		t.Error(page)
+	}
 }
 
 // TestStatusPageTellsNoSecrets holds that no value is shown anywhere, and no path over TCP.
@@ -264,7 +278,7 @@ func TestPageSaysWhyAChangeIsHeld(t *testing.T) {
 		Alarms:  []*apiv1.Alarm{{Code: "mirror-held", Subject: "web", Message: "SECRET"}, {Code: "mirror-held", Subject: "/SECRET"}},
 		Mirrors: []*apiv1.Mirror{{Name: "web", State: "held", Cause: alarmcode.CauseStopped, LastError: "SECRET"}, {Name: "/SECRET", Prefix: "/SECRET"}},
 	}), false)
-	if strings.Contains(text, "SECRET") || !strings.Contains(text, "(web, mirrors[1])") || !strings.Contains(text, "another host has stopped the change") {
+	if strings.Contains(text, "SECRET") || !strings.Contains(text, "(mirrors[1], web)") || !strings.Contains(text, "another host has stopped the change") {
 		t.Error(text)
 	}
 }

@@ -28,7 +28,7 @@
     document.title = one("h1").firstChild.textContent.trim() + ": " + one(".state").textContent;
   }
 
-  // A host stays if each word is in its name, its problem or the name of a mirror that has the problem.
+  // A host stays if each word is in its name, its problem or the name of a mirror or registration that has the problem.
   function applyFilter() {
     const words = filter.value.toLowerCase().split(/\s+/).filter(Boolean);
     const matches = (...parts) => words.every((word) => parts.some((part) => part.textContent.toLowerCase().includes(word)));
@@ -88,14 +88,28 @@
     }
   }
 
+  // Returns a function that scrolls a list so that its first visible row is where it is now. Browsers do that only some of the time.
+  // A list that is at its top stays there, to show new rows.
+  function holdPlace(list) {
+    const offset = (row) => row.getBoundingClientRect().top - list.getBoundingClientRect().top;
+    const row = all("tbody tr", list).find((row) => offset(row) >= 0);
+    if (list.scrollTop === 0 || !row) return () => {};
+    const before = offset(row);
+    return () => {
+      if (row.isConnected) list.scrollTop += offset(row) - before;
+    };
+  }
+
   function update(sections) {
     const focused = document.activeElement;
+    const places = all(".scroll").map(holdPlace);
     for (const [id, html] of Object.entries(sections)) {
       const fresh = document.createElement("template");
       fresh.innerHTML = html;
       const section = document.getElementById(id);
       if (section) patch(section, fresh.content);
     }
+    for (const restore of places) restore();
     if (document.activeElement !== focused) focused?.focus({ preventScroll: true }); // its row has moved
   }
 
