@@ -283,6 +283,12 @@ func (c *Config) PeersFile() string { return filepath.Join(c.DataDir, "peers") }
 // NetworkFile is where the agent notes the network of its store, for commands that must not open that.
 func (c *Config) NetworkFile() string { return filepath.Join(c.DataDir, "network") }
 
+// HeldFile is where the agent lists the files that ended services have left. The follower of the services file watches it.
+func (c *Config) HeldFile() string { return filepath.Join(c.DataDir, HeldName) }
+
+// HeldName is the base name of HeldFile.
+const HeldName = "held.json"
+
 // AliasFile is where the agent of an invited host keeps its identity line.
 func (c *Config) AliasFile() string { return filepath.Join(c.DataDir, "alias") }
 

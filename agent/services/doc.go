@@ -13,6 +13,8 @@
 // finds one keeps every file there before it first changes it, tests its own settings, and records a verdict. One write of root's memory
 // accepts all services; otherwise the savepoints are restored, also after a crash.
 //
+// Between files, the follower repairs the units and follows the groups of the host, whenever something has changed (look.go).
+//
 // Definitions run commands as root, so nothing that the agent says is believed without a signature. The mirror only times the steps: an
 // agent or another host can make it skip its check, so Make verifies again. Both take turns with the follower by a lock.
 package services

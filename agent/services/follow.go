@@ -3,7 +3,6 @@
 package services
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -18,6 +17,7 @@ import (
 	"syncagent/agent/mirrors"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/holdup"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror"
 	"syncagent/sync/spec"
 )
@@ -25,7 +25,7 @@ import (
 // Tests shorten these.
 var (
 	Hold         = 2 * time.Second // short: Make has seen the services work before it begins
-	LookInterval = 5 * time.Second // how soon a change of groups or of a clash is noticed
+	LookInterval = 5 * time.Second // how soon a change of groups, a clash or an edited file of a service is noticed
 )
 
 // firstInterval is LookInterval while a new host waits for its policy.
@@ -34,45 +34,22 @@ const firstInterval = 200 * time.Millisecond
 // lockInterval is LookInterval while a trial waits for a restart lock. The agent forgets a wish that is not repeated.
 const lockInterval = time.Second
 
-// Follow keeps the services of this host equal to those of its groups, until ctx ends. The mirror brings new files. This loop follows
+// Follow keeps the services of this host equal to those of its groups, until ctx ends. The mirror brings new files. The looks follow
 // what changes beside them: the groups of the host, and the services that are made by hand.
 // The mirror gets client, which must not be env.Agent.
 func Follow(ctx context.Context, env *Env, client *client.Client, log *slog.Logger) error {
 	mirrors.ForFiles(client)
 	var running *follower
 	defer func() { running.stop(context.Cause(ctx)) }()
-	left := &leftovers{agent: client}
-	defer left.close()
-	locks := &gate{ctx: ctx, env: env}
-	probers := newProbers(env, log)
-	defer probers.Stop()
-	started, logged := false, ""
+	looks := newLookout(ctx, env, client, log)
+	defer looks.close()
+	setup := mirrors.Setup{Log: log, Lock: looks.locks, Paces: looks.locks.paces, Poll: env.Poll}
 	for {
-		var groups []string
-		var registrations []spec.Registration
-		known, waitsForLock := false, false
-		var unseen error // why leftovers may be missing from the status
-		err := withHost(ctx, env, func(h *host) error {
-			groups, known = h.groups, true
-			err := h.follow(ctx, !started)
-			waitsForLock, registrations = h.Waits != nil, h.registrations()
-			unseen = left.look(ctx, &h.memory)
-			return err
-		})
-		if known {
-			probers.Set(ctx, registrations)
-		}
-		_ = releaseUnused(ctx, env, locks) // the next look repeats it
-		started = started || err == nil
-		err = cmp.Or(err, unseen)
-		if err != nil && ctx.Err() == nil && err.Error() != logged {
-			log.Warn("the services of this host do not follow those of its groups", "error", err)
-			logged = err.Error()
-		}
+		found, err := looks.look(ctx)
 		// A new host waits for its groups, so that its first fill has them. With any other error the mirror runs to report it.
 		waits := errors.Is(err, errNoAgent) || errors.Is(err, errNoMember)
-		if running == nil && !waits || running != nil && known && !slices.Equal(groups, running.groups) {
-			running, err = startFollower(ctx, env, client, mirrors.Setup{Log: log, Lock: locks, Paces: locks.paces, Poll: env.Poll}, groups, running)
+		if (running == nil && !waits) || (running != nil && found.known && !slices.Equal(found.groups, running.groups)) {
+			running, err = startFollower(ctx, env, client, setup, found.groups, running)
 			if err != nil {
 				return err
 			}
@@ -81,15 +58,19 @@ func Follow(ctx context.Context, env *Env, client *client.Client, log *slog.Logg
 		if running != nil {
 			interval, ended = LookInterval, running.ended
 		}
-		if waitsForLock {
+		if found.waitsForLock {
 			interval = min(interval, lockInterval)
 		}
-		select {
-		case <-time.After(interval):
-		case <-ended:
-			return running.err
-		case <-ctx.Done():
-			return nil
+		// A change does not end the wait: an editor or a command that takes several steps gets time to finish.
+		for due, next := false, time.After(interval); !due; next = pause.Beat(interval) {
+			select {
+			case <-next:
+				due = looks.isDue()
+			case <-ended:
+				return running.err
+			case <-ctx.Done():
+				return nil
+			}
 		}
 	}
 }

@@ -28,6 +28,8 @@ type host struct {
 	groups []string
 	doubt  error // why the groups may be out of date
 	forced bool  // no service can refuse the trial, see confirmed.go
+	// nearHandMade says that a service lies in or around what was set up by hand. Whether the two clash depends on their files.
+	nearHandMade bool
 }
 
 // withHost calls fn with the verified groups of this host, and keeps what it has changed, also if it fails. If the groups are not known,

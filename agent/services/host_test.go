@@ -61,13 +61,14 @@ type testHost struct {
 	state   string   // of all units
 	history [][]byte // of the copy for @web, the newest first
 	locks   testLocks
-	stops   []string // the names in each list of services that a trial has announced to stop
+	stops   []string          // the names in each list of services that a trial has announced to stop
+	events  chan *apiv1.Event // for the watch; nil ends it
 }
 
 // newHost returns the host web1, in the group @web, or with invited a host that has the invitation of that name.
 func newHost(t *testing.T, invited string) *testHost {
 	t.Helper()
-	h := &testHost{t: t, dir: t.TempDir(), state: "ok", cfg: config.Default()}
+	h := &testHost{t: t, dir: t.TempDir(), state: "ok", cfg: config.Default(), events: make(chan *apiv1.Event)}
 	oldDir, oldFiles, oldState, oldRender, oldHidden, oldGrace, oldRead := StateDir, unit.Files, unit.State, unit.RenderState, unit.Hidden, Grace, readTrial
 	t.Cleanup(func() {
 		StateDir, unit.Files, unit.State, unit.RenderState, unit.Hidden, Grace, readTrial = oldDir, oldFiles, oldState, oldRender, oldHidden, oldGrace, oldRead
@@ -81,6 +82,7 @@ func newHost(t *testing.T, invited string) *testHost {
 	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
 
 	h.cfg.File, h.cfg.Network, h.cfg.Admins = h.dir+"/syncagent.yaml", network.String(), []string{record.KeyOf(key("admin")).String()}
+	h.cfg.DataDir = t.TempDir()
 	must(t, config.Write(h.cfg.File, h.cfg))
 	if invited == "" {
 		h.writeKey(h.cfg.IdentityFile(), "web1")
@@ -95,6 +97,7 @@ func newHost(t *testing.T, invited string) *testHost {
 	mux.Handle(apiv1connect.PolicyShowProcedure, connect.NewUnaryHandler(apiv1connect.PolicyShowProcedure, h.show))
 	mux.Handle(apiv1connect.MirrorsReportMirrorProcedure, connect.NewUnaryHandler(apiv1connect.MirrorsReportMirrorProcedure, h.reportMirror))
 	mux.Handle(apiv1connect.KVHistoryProcedure, connect.NewUnaryHandler(apiv1connect.KVHistoryProcedure, h.versions))
+	mux.Handle(apiv1connect.KVWatchProcedure, connect.NewServerStreamHandler(apiv1connect.KVWatchProcedure, h.watch))
 	h.env = envAt(t, testkit.Serve(t, mux))
 	h.env.ConfigFile = h.cfg.File
 	h.showPolicy(policyText(2, "group @web web1"), "admin")
@@ -152,6 +155,20 @@ func (h *testHost) versions(context.Context, *connect.Request[apiv1.HistoryReque
 		r.Entries = append(r.Entries, &apiv1.Entry{Value: value})
 	}
 	return connect.NewResponse(r), nil
+}
+
+func (h *testHost) watch(ctx context.Context, _ *connect.Request[apiv1.WatchRequest], out *connect.ServerStream[apiv1.WatchResponse]) error {
+	for e := (&apiv1.Event{Type: apiv1.EventType_EVENT_TYPE_SYNCED}); e != nil; {
+		if err := out.Send(&apiv1.WatchResponse{Events: []*apiv1.Event{e}}); err != nil {
+			return err
+		}
+		select {
+		case e = <-h.events:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
 }
 
 func (h *testHost) verdict(mirror.StateDir) (t mirror.SettingsTrial, _ error) {

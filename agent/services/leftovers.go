@@ -42,7 +42,7 @@ const (
 	leftoverListWait = 10 * time.Second
 )
 
-// leftovers reports the files of ended services that this host may no longer read. Only the goroutine of Follow uses it.
+// leftovers reports the files of ended services that this host may no longer read. Only the lookout uses it.
 type leftovers struct {
 	agent   *client.Client
 	reports map[mirror.StateDir]reporting
@@ -79,10 +79,14 @@ func (l *leftovers) look(ctx context.Context, m *memory) error {
 	return errors.Join(unseen, fmt.Errorf("list the files of ended services for the agent: %w", err))
 }
 
+// needsRecount reports whether the reported files are due to be counted again.
+func (l *leftovers) needsRecount() bool {
+	return len(l.reports) > 0 && time.Since(l.looked) > leftoverAgain
+}
+
 // update starts and ends reports.
 func (l *leftovers) update(ctx context.Context, m *memory) error {
-	recount := len(l.reports) > 0 && time.Since(l.looked) > leftoverAgain
-	if slices.Equal(l.policy, m.Policy) && same(l.services, m.Services) && !recount {
+	if slices.Equal(l.policy, m.Policy) && same(l.services, m.Services) && !l.needsRecount() {
 		return nil
 	}
 	states, err := m.endedStates()

@@ -278,6 +278,7 @@ func (h *host) withoutClashes(ctx context.Context, all []Definition) (rest []Def
 	for _, d := range all {
 		known := len(clashes)
 		for other, what := range byHand {
+			h.nearHandMade = h.nearHandMade || record.Overlap(d.To, other.To)
 			switch {
 			case other.Unit() == d.Unit() && wasOfGroup[other.Unit()]:
 				clashes = append(clashes, fmt.Sprintf("%s no longer follows its group, as after `services disable`: "+

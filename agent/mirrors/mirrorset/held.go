@@ -18,7 +18,7 @@ import (
 )
 
 // A host that leaves a group keeps the files of that group's services until somebody confirms their removal. Only syncagent-services
-// knows these files, and it lists them every few seconds. The agent keeps the last list on the disk, so that it confirms no erasure of
+// knows these files, and it lists them at each change. The agent keeps the last list on the disk, so that it confirms no erasure of
 // their paths while that service is stopped, or has yet to start after a boot.
 
 // heldFiles is that list. The lock of services guards it.

@@ -12,6 +12,7 @@ import (
 
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/agent/config"
 	"syncagent/agent/mirrors/internal/gates"
 	"syncagent/agent/mirrors/internal/state"
 	"syncagent/internal/holdup"
@@ -96,7 +97,7 @@ func newServices(waves *gates.Host, file string, log *slog.Logger) (*services, e
 	s.isDenied = func(prefix string) bool { return !waves.Store.Policy().MayReadPath(waves.Store.Self(), prefix) }
 	s.held = heldFiles{log: log}
 	if file != "" {
-		s.held = openHeldFiles(filepath.Join(filepath.Dir(file), "held.json"), log)
+		s.held = openHeldFiles(filepath.Join(filepath.Dir(file), config.HeldName), log)
 	}
 	s.file = statefile.At[map[string]serviceInfo](file)
 	kept, err := s.file.Load()

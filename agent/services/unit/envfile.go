@@ -29,9 +29,14 @@ var arguments = map[string][2]string{Mirror: {"PREFIX", "DIR"}, Render: {"TEMPLA
 
 func (s *Service) envFile() string { return filepath.Join(Files, s.Kind+"-"+s.Name+".env") }
 
+func envFiles() []string {
+	files, _ := filepath.Glob(Files + "/*.env") // the pattern is valid
+	return files
+}
+
 // Convert stores all services as YAML that have a .env file, and returns them. It restarts none. A file that it cannot convert stays.
 func Convert(ctx context.Context) (converted []Service, err error) {
-	for _, s := range named(Files + "/*.env") {
+	for _, s := range named(envFiles()) {
 		failed := locked(func() error { return s.convert(ctx) })
 		switch {
 		case failed == nil:

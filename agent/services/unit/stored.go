@@ -91,7 +91,7 @@ func (s *Service) Read() (Stored, error) {
 
 // ReadAll reads the files of all services.
 func ReadAll() (all []Stored, err error) {
-	for _, s := range named(Files+"/*.env", settingsDir()+"/*.yaml") {
+	for _, s := range named(allFiles()) {
 		now, err := s.Read()
 		if errors.Is(err, fs.ErrNotExist) { // it has just been removed
 			continue
@@ -108,14 +108,19 @@ func ReadAll() (all []Stored, err error) {
 	return all, nil
 }
 
-// named returns the kinds and names of the services whose files match some patterns, sorted.
-func named(patterns ...string) (all []Service) {
+// Paths returns the directories and files that ReadAll reads.
+func Paths() []string { return append(allFiles(), Files, settingsDir()) }
+
+func allFiles() []string {
+	files, _ := filepath.Glob(settingsDir() + "/*.yaml") // the pattern is valid
+	return append(files, envFiles()...)
+}
+
+// named returns the kinds and names of the services that have some files, sorted.
+func named(files []string) (all []Service) {
 	var names []string
-	for _, pattern := range patterns {
-		files, _ := filepath.Glob(pattern) // the pattern is valid
-		for _, file := range files {
-			names = append(names, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
-		}
+	for _, file := range files {
+		names = append(names, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
