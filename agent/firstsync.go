@@ -95,9 +95,9 @@ func (r *running) concludeFirstSync(ctx context.Context, voided *voidedWrites) {
 // awaitFirstValues waits for the values that follow the blocks of a sync, for as long as they keep coming. Otherwise the first
 // list would have only some of them. The store knows which ones it lacks after that.
 func (r *running) awaitFirstValues(ctx context.Context) {
-	fewest, since := r.store.Stats().Missing, time.Now()
+	fewest, since := r.store.CountMissing(), time.Now()
 	for fewest > 0 && time.Since(since) < valuesWait && pause.For(ctx, startPoll) {
-		if missing := r.store.Stats().Missing; missing < fewest {
+		if missing := r.store.CountMissing(); missing < fewest {
 			fewest = missing
 			since = time.Now()
 		}
@@ -135,7 +135,7 @@ func (r *running) awaitCatchUp(ctx context.Context) {
 	if len(r.membersToHear()) <= 1 {
 		return
 	}
-	awaitComplete(ctx, r.caughtUp.Synced, func() int { return r.store.Stats().Missing })
+	awaitComplete(ctx, r.caughtUp.Synced, r.store.CountMissing)
 }
 
 // awaitComplete waits up to catchUpWait for a sync, and for all values that are known to be missing. Their holders may be behind a relay.

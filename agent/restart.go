@@ -20,8 +20,7 @@ import (
 func (r *running) restartWhenUnbound(ctx context.Context) error {
 	worked := workingDirs{}
 	for pause.ForBeat(ctx, time.Second) {
-		list, _ := r.mirrors.Status()
-		own := list[:min(len(list), r.mirrors.Configured())] // services have sandboxes of their own
+		own := r.mirrors.Configured() // services have sandboxes of their own
 		if dir := worked.unbound(own); dir != "" && !losesOnRestart(r.agent.alarms.List()) {
 			return &api.Error{
 				Code:    api.CodePrecondition,

@@ -55,7 +55,7 @@ func (s *Store) FirstBlock(ctx context.Context) ([]byte, error) {
 func (s *Store) keepAlive(ctx context.Context) {
 	for {
 		s.loop.Admissions.Flush()
-		next := heartbeatLook
+		next := pause.ToBeat(heartbeatLook)
 		if err := s.publishHeartbeat(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("no heartbeat published", "error", err)
 			next = historyEvery

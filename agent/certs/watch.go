@@ -19,6 +19,7 @@ import (
 
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/sys/pause"
 )
 
 const (
@@ -87,13 +88,11 @@ func (w *Watch) follow(ctx context.Context, prefixes []string) {
 	if len(prefixes) > 0 {
 		watching.Go(func() { failed <- w.store.Watch(ctx, crdtstore.WatchOptions{Prefixes: prefixes, Values: true}, w.take) })
 	}
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-ticker.C:
+		case now := <-pause.Beat(interval):
 			w.look(now)
 		}
 		if !slices.Equal(prefixes, w.prefixes()) {

@@ -22,6 +22,7 @@ type Copies interface {
 	Copies(ctx context.Context, fn func(crdtstore.Copy) error) error
 	LastCopies(ctx context.Context, writes, values int, fn func(crdtstore.Copy) error) error
 	Withdrawn(ctx context.Context, fn func(crdtstore.Copy) error) error
+	CountWithdrawn() int
 	EraseWithdrawn(ctx context.Context, confirmed []record.Want) error
 }
 

@@ -92,6 +92,7 @@ func (m *member) LastCopies(ctx context.Context, _, _ int, fn func(crdtstore.Cop
 }
 
 func (*member) Withdrawn(context.Context, func(crdtstore.Copy) error) error { return nil }
+func (*member) CountWithdrawn() int                                         { return 0 }
 func (*member) EraseWithdrawn(context.Context, []record.Want) error         { return nil }
 func (*member) Dial(record.PublicKey) func()                                { return func() {} }
 

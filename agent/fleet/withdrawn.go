@@ -47,10 +47,10 @@ type handover struct {
 }
 
 func (h *handover) look(ctx context.Context, o Responder) {
-	if o.Store.Stats().Withdrawn > 0 && h.due(o) {
+	if o.Copies.CountWithdrawn() > 0 && h.due(o) {
 		h.round(ctx, o)
 	}
-	waiting := o.Store.Stats().Withdrawn
+	waiting := o.Copies.CountWithdrawn()
 	switch {
 	case waiting == 0:
 		*h = handover{}

@@ -40,7 +40,7 @@ func Watchdog(ctx context.Context, hangs func() bool) error {
 		next := interval / 60 // soon, or a series of slow steps looks like one that never ends
 		if !hangs() {
 			Notify("WATCHDOG=1")
-			next = interval / 3
+			next = pause.ToBeat(interval / 3)
 		}
 		if !pause.For(ctx, next) {
 			return nil

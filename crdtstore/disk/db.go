@@ -15,6 +15,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+
+	"syncagent/internal/sys/pause"
 )
 
 // DB is ordered rows in a directory. All methods are safe for concurrent use.
@@ -33,6 +35,7 @@ type DB struct {
 
 	merging     chan struct{} // holds an element while Reclaim or tendMergers is at work, and for good once Close has begun
 	mergersRest bool          // guarded by merging
+	written     pause.Signal  // wakes tendMergers
 	prepared    bool          // PrepareClose has put that element there; only the goroutine that closes uses it
 	closing     sync.Once
 	closeErr    error // of badger, once closed is closed
@@ -96,7 +99,7 @@ func openWith(dir string, memtable int64, log *slog.Logger) (*DB, error) {
 	db := &DB{
 		badger: b, buffers: buffersOf(b), pages: pagesOf(b), dir: dir, memtable: memtable, last: b.MaxVersion(),
 		logs:  logs{dir: dir, size: 2 * memtable, datasync: datasync},
-		guard: g, merging: make(chan struct{}, 1), closed: make(chan struct{}),
+		guard: g, merging: make(chan struct{}, 1), written: pause.NewSignal(), closed: make(chan struct{}),
 	}
 	if err := db.logs.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open store %s: %w", dir, err), db.Close())
@@ -254,6 +257,7 @@ func (db *DB) Reclaim(ctx context.Context) error {
 	go func() {
 		defer func() { <-db.merging }()
 		db.mergersRest = false // Flatten ends by starting them
+		db.written.Notify()
 		merged <- db.badger.Flatten(1)
 	}()
 	select {

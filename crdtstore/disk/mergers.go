@@ -23,15 +23,22 @@ func startMergers(*badger.DB)
 const (
 	mergersLook   = time.Second      // a merge is due at 16 new tables, and commits wait only at 30
 	mergersLinger = 10 * time.Second // after their last work: a new merger takes up to a second to begin
+	mergersIdle   = time.Minute      // between looks without a commit, for a table whose writing was held up
 )
 
 // tendMergers stops and starts the mergers until the DB is closed.
 func (db *DB) tendMergers() {
 	var size int64
-	var hadWork time.Time
-	for {
+	var hadWork, written time.Time
+	for idle := false; ; {
+		every, wake := mergersLook, pause.Signal(nil)
+		if idle { // only a write makes tables
+			every, wake = mergersIdle, db.written
+		}
 		select {
-		case <-pause.Beat(mergersLook):
+		case <-pause.Beat(every):
+		case <-wake:
+			written = time.Now()
 		case <-db.guard.failures.noted:
 		case <-db.closed:
 			return
@@ -44,8 +51,10 @@ func (db *DB) tendMergers() {
 		if now := db.Size(); now != size || db.mergeIsDue() {
 			size, hadWork = now, time.Now()
 		}
-		db.restMergers(time.Since(hadWork) > mergersLinger || db.guard.failures.isRecent())
+		lacksWork := time.Since(hadWork) > mergersLinger
+		db.restMergers(lacksWork || db.guard.failures.isRecent())
 		<-db.merging
+		idle = lacksWork && time.Since(written) > mergersLinger
 	}
 }
 

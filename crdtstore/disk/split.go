@@ -70,6 +70,7 @@ func (db *DB) begin() *badger.Txn {
 }
 
 func (db *DB) end(txn *badger.Txn) error {
+	db.written.Notify()
 	db.last++
 	defer db.syncs.written.Store(db.last)
 	return txn.CommitAt(db.last, nil)

@@ -24,8 +24,13 @@ func (s *Set) Status() (list []*apiv1.Mirror, triggers []*apiv1.Trigger) {
 	return list, triggers
 }
 
-// Configured returns how many mirrors and templates the configuration has. They come first in Status.
-func (s *Set) Configured() int { return len(s.current().list) }
+// Configured returns the status of the mirrors and templates of the configuration.
+func (s *Set) Configured() (list []*apiv1.Mirror) {
+	for _, one := range s.current().listed() {
+		list = append(list, one.State().Status)
+	}
+	return list
+}
 
 // Report implements fleet.Mirrors.
 func (s *Set) Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error) {

@@ -212,13 +212,13 @@ func (l *Listeners) Recheck() { l.changed.Notify() }
 
 // Run keeps files and callers up to date until ctx ends.
 func (l *Listeners) Run(ctx context.Context) error {
-	ticker := time.NewTicker(l.interval)
-	defer ticker.Stop()
+	refresh := pause.Beat(l.interval)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ticker.C:
+		case <-refresh:
+			refresh = pause.Beat(l.interval)
 			l.Refresh()
 			l.reportFull()
 			if l.groupMissing {

@@ -130,8 +130,7 @@ func (d *Dialer) Run(ctx context.Context) {
 	results := make(chan result)
 	var running sync.WaitGroup
 	defer running.Wait()
-	tick := time.NewTicker(listEvery)
-	defer tick.Stop()
+	relist := pause.Beat(listEvery)
 	d.Wake()
 	for next := lookEvery; ; {
 		select {
@@ -148,7 +147,8 @@ func (d *Dialer) Run(ctx context.Context) {
 			d.report(r, isNews)
 		case <-d.wake:
 			d.list(p)
-		case <-tick.C:
+		case <-relist:
+			relist = pause.Beat(listEvery)
 			d.list(p)
 			d.forgetStale(p)
 		case <-time.After(next):
