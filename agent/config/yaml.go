@@ -124,14 +124,14 @@ func (r *reader) mapping(n ast.Node, s setting) {
 		return
 	}
 	r.merge(m, s)
-	known := fields(s.value, s.key)
+	keyed := keyedFields(s.value.Type())
 	seen := map[string]bool{}
 	for it := m.MapRange(); it.Next() && !r.stopped(); {
 		name := it.Key().String()
 		if t := it.Key().GetToken(); t != nil {
 			name = t.Value // without quotes
 		}
-		i := slices.IndexFunc(known, func(f setting) bool { return f.tag.Get("yaml") == name })
+		i := slices.IndexFunc(keyed, func(f reflect.StructField) bool { return f.Name == name })
 		switch {
 		case r.deploy != nil && it.Key().IsMergeKey():
 		case i < 0:
@@ -139,8 +139,9 @@ func (r *reader) mapping(n ast.Node, s setting) {
 		case seen[name]:
 			r.fault(it.Key(), "", "field %q is here twice", name)
 		default:
-			r.value(it.Value(), known[i])
-			r.checkNotEmpty(it.Key(), known[i])
+			field := fieldOf(s.value, s.key, keyed[i])
+			r.value(it.Value(), field)
+			r.checkNotEmpty(it.Key(), field)
 		}
 		// An empty list may stand before the real one: init writes `mirrors: []`, and people paste examples below it.
 		list, _ := it.Value().(*ast.SequenceNode)
@@ -231,6 +232,7 @@ func (r *reader) sequence(n ast.Node, s setting) {
 		return
 	}
 	list := reflect.MakeSlice(s.value.Type(), len(in.Values), len(in.Values))
+	var defaults reflect.Value // of an entry that is a struct
 	for i, item := range in.Values {
 		if r.stopped() {
 			return
@@ -241,7 +243,11 @@ func (r *reader) sequence(n ast.Node, s setting) {
 			entry = entry.Elem()
 		}
 		if entry.Kind() == reflect.Struct {
-			setDefaults(entry)
+			if !defaults.IsValid() {
+				defaults = reflect.New(entry.Type()).Elem()
+				setDefaults(defaults)
+			}
+			entry.Set(defaults)
 		}
 		r.value(item, setting{key: fmt.Sprintf("%s[%d]", s.key, i), value: entry})
 	}
