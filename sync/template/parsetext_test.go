@@ -15,7 +15,7 @@ func TestAssignmentsIn(t *testing.T) {
 		"{{ `=` }}{{- /* it's = }} */}}{{$a:=1}}":  1,
 		`{{ "= }} {{ $a := 1 }}`:                   0,
 	} {
-		if got := assignmentsIn(text, "{{", "}}"); got != want {
+		if got := variablesIn(text, "{{", "}}").assignments; got != want {
 			t.Errorf("%s: %d, want %d", text, got, want)
 		}
 	}
@@ -29,6 +29,19 @@ func TestLimitOfVariables(t *testing.T) {
 	_, err := Render(t.Context(), Template{Name: "t", Text: most + "{{$a = 2}}"}, noValues{})
 	if err == nil || !strings.Contains(err.Error(), "t: it sets variables in 10001 places") {
 		t.Error(err)
+	}
+}
+
+func TestLimitOfUsesCountsOnlyVariablesInScope(t *testing.T) {
+	const uses = 2 * maxSearched / maxAssignments
+	text := strings.Repeat("{{$a := 1}}", maxAssignments) + strings.Repeat("{{$a}}", uses)
+	_, err := Render(t.Context(), Template{Name: "t", Text: text}, noValues{})
+	if err == nil || !strings.Contains(err.Error(), "t: the uses of variables") {
+		t.Error(err)
+	}
+	scoped := strings.Repeat("{{- with $a := 1}}{{$a}}{{$a}}{{end}}", maxAssignments)
+	if got := variablesIn(scoped, "{{", "}}").searched; got != 2*maxAssignments {
+		t.Errorf("%d variables are searched, want one for each use", got)
 	}
 }
 
