@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
@@ -23,6 +24,7 @@ import (
 	"syncagent/agent/server/access"
 	"syncagent/agent/server/listen"
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/text/shell"
 	"syncagent/p2p"
 )
@@ -146,4 +148,13 @@ func indexConfigs(c *config.Config) []index.Config {
 		list[i] = index.Config(x)
 	}
 	return list
+}
+
+// setRegistrationAlarms replaces the alarms about registrations.
+func (a *Agent) setRegistrationAlarms(now []registration.Alarm) {
+	var all []alarm.Alarm
+	for _, r := range now {
+		all = append(all, alarm.Alarm{Subject: r.Path, Name: alarm.NameOf(r.Title), Position: r.Position, Cause: r.Cause, Message: r.Message})
+	}
+	a.alarms.ReplaceAll(alarmcode.RegistrationFailing, all)
 }

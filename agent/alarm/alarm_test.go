@@ -32,3 +32,14 @@ func TestAlarms(t *testing.T) {
 		t.Errorf("%d alarms", n)
 	}
 }
+
+func TestAlarmsOfOneSubjectStayApartByName(t *testing.T) {
+	a := New(slog.New(slog.DiscardHandler))
+	both := []Alarm{{Subject: "/web/{self}", Name: "a"}, {Subject: "/web/{self}", Name: "b"}}
+	for _, now := range [][]Alarm{both, both[1:]} {
+		a.ReplaceAll("registration-failing", now)
+		if list := a.List(); len(list) != len(now) {
+			t.Errorf("got %+v, want %+v", list, now)
+		}
+	}
+}

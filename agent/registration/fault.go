@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"syncagent/agent/alarm"
 	"syncagent/internal/alarmcode"
 )
 
@@ -20,9 +19,16 @@ var (
 	errUnprobed = fault{alarmcode.CauseUnprobed, "its probe does not run: `systemctl status syncagent-services` says why"}
 )
 
+// Alarm is what is wrong with one registration.
+type Alarm struct {
+	Title, Path    string
+	Position       string // in the status, such as "registrations[0]"; empty: the entry is gone
+	Cause, Message string
+}
+
 // alarmOf returns the alarm about the entry with a title. I is its index in the status, or -1 if the entry is gone.
-func alarmOf(title string, i int, path string, err error) alarm.Alarm {
-	a := alarm.Alarm{Subject: path, Name: alarm.NameOf(title), Message: "registration " + title + ": " + err.Error(), Cause: alarmcode.CauseUnwritten}
+func alarmOf(title string, i int, path string, err error) Alarm {
+	a := Alarm{Title: title, Path: path, Message: "registration " + title + ": " + err.Error(), Cause: alarmcode.CauseUnwritten}
 	if f, known := errors.AsType[fault](err); known {
 		a.Cause = f.cause
 	}

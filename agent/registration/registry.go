@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/alarm"
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/crdtstore"
@@ -35,8 +34,8 @@ const (
 type Options struct {
 	Store *crdtstore.Store
 	Self  record.PublicKey
-	Dir   string              // for its state
-	Alarm func([]alarm.Alarm) // gets all that is wrong at present
+	Dir   string        // for its state
+	Alarm func([]Alarm) // gets all that is wrong at present
 	Log   *slog.Logger
 
 	Peers      func() []Peer
@@ -221,7 +220,7 @@ func (r *Registry) settle(ctx context.Context) (failed error) {
 	values := r.values(r.state.OfGroups)
 	var status []*apiv1.Registration
 	var paused []entry
-	var alarms []alarm.Alarm
+	var alarms []Alarm
 	beats := map[entry]beat{}
 	peers := sync.OnceValue(r.o.Peers)
 	for i, v := range values {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"syncagent/acl"
-	"syncagent/agent/alarm"
 	"syncagent/crdtstore"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
@@ -26,7 +25,7 @@ type testHost struct {
 	key    ed25519.PrivateKey
 	serial int
 	peers  []Peer
-	alarms []alarm.Alarm
+	alarms []Alarm
 	judged bool // JudgeClock was called
 	clock  shiftedClock
 }
@@ -60,7 +59,7 @@ func newTestHost(t *testing.T, e spec.Registration) *testHost {
 	})
 	e.Name, e.TTL = "web", spec.Duration(time.Minute)
 	h.Registry = New([]spec.Registration{e}, Options{
-		Store: store, Self: self, Dir: t.TempDir(), Log: log, Alarm: func(all []alarm.Alarm) { h.alarms = all },
+		Store: store, Self: self, Dir: t.TempDir(), Log: log, Alarm: func(all []Alarm) { h.alarms = all },
 		Peers: func() []Peer { return h.peers }, JudgeClock: func(time.Time) { h.judged = true },
 	})
 	h.rename("a")
@@ -177,16 +176,13 @@ func TestAlarmsNameEachRegistrationWithItsCause(t *testing.T) {
 	h.look()
 	h.beats[h.settled[4].entry] = beat{at: time.Now().Add(-time.Hour)}
 	h.probed("down")
-	list := alarm.New(slog.New(slog.DiscardHandler))
-	list.ReplaceAll(alarmcode.RegistrationFailing, h.alarms)
 	var got []string
-	for _, a := range list.Messages() {
-		got = append(got, a.GetPosition()+" "+a.GetName()+" "+a.GetCause())
+	for _, a := range h.alarms {
+		got = append(got, a.Position+" "+a.Title+" "+a.Cause)
 	}
-	slices.Sort(got)
 	want := []string{
 		"registrations[0] web probe-fails", "registrations[1] twin clash", "registrations[2] triplet clash",
-		"registrations[3]  no-address", "registrations[4] idle unprobed",
+		"registrations[3] /db/{self} no-address", "registrations[4] idle unprobed",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -208,7 +204,7 @@ func TestSkewThatIsTooLargeForTheTTLRaisesAnAlarm(t *testing.T) {
 		h.peers = []Peer{c.peer}
 		h.look()
 		got := ""
-		if len(h.alarms) == 1 && h.alarms[0].Subject == "/web/a" && h.alarms[0].Cause == alarmcode.CauseSkew {
+		if len(h.alarms) == 1 && h.alarms[0].Path == "/web/a" && h.alarms[0].Cause == alarmcode.CauseSkew {
 			got = h.alarms[0].Message
 		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {

@@ -19,6 +19,7 @@ import (
 	"syncagent/agent/fake"
 	"syncagent/internal/alarmcode"
 	"syncagent/internal/record"
+	"syncagent/internal/test/browser"
 	"syncagent/p2p"
 )
 
@@ -60,7 +61,7 @@ func (longMirrors) Status() ([]*apiv1.Mirror, []*apiv1.Trigger) {
 	}, []*apiv1.Trigger{{Path: longPath}}
 }
 
-func lookAtADozenHosts(browser context.Context, t *testing.T, folder string) {
+func lookAtADozenHosts(tab context.Context, t *testing.T, folder string) {
 	n := &dozen{bigNetwork: newBigNetwork()}
 	s := startServerWith(t, func(o *Options) {
 		o.Name, o.Peers, o.Mirrors, o.Store.(*fake.Store).InForce = "hub1", n, longMirrors{}, n.policy(t)
@@ -81,39 +82,39 @@ func lookAtADozenHosts(browser context.Context, t *testing.T, folder string) {
 		if err := chromedp.Do(tab, chromedp.Navigate(url)); err != nil {
 			t.Fatal(err)
 		}
-		awaitScript(tab, t, `live.textContent == "live"`)
+		browser.Await(tab, t, `live.textContent == "live"`)
 	}
 	pictures := func(view string) {
 		t.Helper()
 		for _, width := range []int{390, 700, 1280} {
-			takePicture(browser, t, filepath.Join(folder, fmt.Sprintf("dozen-%s-%d.png", view, width)), width, "light")
-			awaitScript(browser, t, `[...document.querySelectorAll("section, .scroll, #all")].every((e) => e.scrollWidth <= e.clientWidth)`)
+			browser.Picture(tab, t, filepath.Join(folder, fmt.Sprintf("dozen-%s-%d.png", view, width)), width, "light")
+			browser.Await(tab, t, `[...document.querySelectorAll("section, .scroll, #all")].every((e) => e.scrollWidth <= e.clientWidth)`)
 		}
 	}
 
-	open(browser, base)
-	awaitScript(browser, t, `all.open = true; alarms.innerText.includes("web02 (haproxy, nginx)")`)
+	open(tab, base)
+	browser.Await(tab, t, `all.open = true; alarms.innerText.includes("web02 (haproxy, nginx)")`)
 	pictures("plain")
 	for word, want := range map[string]string{"haproxy": "web02,web02", "postfix": "postfix"} {
 		const shown = `[...document.querySelectorAll(".host b, :is(.hosts, .mirrors) td:first-child")].filter((e) => e.checkVisibility()).map((e) => e.textContent).join()`
-		awaitScript(browser, t, fmt.Sprintf(`filter.value = %q; filter.dispatchEvent(new Event("input")); unmatched.hidden && %s == %q`, word, shown, want))
+		browser.Await(tab, t, fmt.Sprintf(`filter.value = %q; filter.dispatchEvent(new Event("input")); unmatched.hidden && %s == %q`, word, shown, want))
 	}
 
-	open(browser, strings.Replace(base, "http://", "http://x:sesame@", 1)+"/?names")
-	awaitScript(browser, t, `all.open = true`)
+	open(tab, strings.Replace(base, "http://", "http://x:sesame@", 1)+"/?names")
+	browser.Await(tab, t, `all.open = true`)
 	pictures("names")
-	awaitScript(browser, t, `window.focused = alarms.querySelector("summary"); focused.focus(); true`)
+	browser.Await(tab, t, `window.focused = alarms.querySelector("summary"); focused.focus(); true`)
 	change("/a/new")
 	n.stopped.Store(true)
-	awaitScript(browser, t, `changes.innerText.includes("/a/new") && document.title.includes("1 away")`)
-	awaitScript(browser, t, `document.activeElement == focused`)
+	browser.Await(tab, t, `changes.innerText.includes("/a/new") && document.title.includes("1 away")`)
+	browser.Await(tab, t, `document.activeElement == focused`)
 
 	for range 7 { // a browser has six connections to a host
-		tab, closeTab := chromedp.NewContext(browser)
+		next, closeTab := chromedp.NewContext(tab)
 		t.Cleanup(closeTab)
-		open(tab, base)
-		browser = tab
+		open(next, base)
+		tab = next
 	}
 	n.stopped.Store(false)
-	awaitScript(browser, t, `document.title == "hub1: alarm on 1 host"`)
+	browser.Await(tab, t, `document.title == "hub1: alarm on 1 host"`)
 }

@@ -1,6 +1,6 @@
 //go:build browser
 
-package server_test
+package agent_test
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"syncagent/agent/agenttest"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/client"
-	"syncagent/agent/server"
+	"syncagent/internal/test/browser"
 	"syncagent/internal/test/testkit"
 	"syncagent/sync/spec"
 )
@@ -78,7 +78,7 @@ func startFleet(t *testing.T) (hubURL, guestURL string, put func(path string)) {
 	put(oddPath)
 	put("/secret/web1/a")
 	// The page asks a host only every few seconds, so it is quicker to open it once all alarms stand.
-	server.WaitUntil(t, "web1 has all alarms", func() bool {
+	eventually(t, "web1 has all alarms", func() bool {
 		hosts, err := writer.Fleet.Hosts(t.Context(), connect.NewRequest(&apiv1.HostsRequest{}))
 		must(err)
 		all := hosts.Msg.GetHosts()
@@ -88,7 +88,7 @@ func startFleet(t *testing.T) (hubURL, guestURL string, put func(path string)) {
 }
 
 func TestStatusPageOfRealAgentsInBrowser(t *testing.T) {
-	browser := server.NewBrowser(t)
+	tab := browser.New(t)
 	hub, guest, put := startFleet(t)
 	const (
 		probe = "the probe of the registration fails"
@@ -104,20 +104,20 @@ func TestStatusPageOfRealAgentsInBrowser(t *testing.T) {
 		{"names", strings.Replace(hub, "//", "//x:"+pageToken+"@", 1) + "/?names", []string{"first " + oddPath + ": the check", "registration backend: its probe fails"}, "has no token", "backend"},
 	} {
 		t.Run(view.name, func(t *testing.T) {
-			if err := chromedp.Do(browser, chromedp.Navigate(view.url)); err != nil {
+			if err := chromedp.Do(tab, chromedp.Navigate(view.url)); err != nil {
 				t.Fatal(err)
 			}
-			server.AwaitScript(browser, t, `live.textContent == "live" && document.title.includes("alarm on 1 host")`)
-			server.AwaitScript(browser, t, `document.querySelectorAll("details").forEach((row) => row.open = true); true`)
+			browser.Await(tab, t, `live.textContent == "live" && document.title.includes("alarm on 1 host")`)
+			browser.Await(tab, t, `document.querySelectorAll("details").forEach((row) => row.open = true); true`)
 			for _, text := range view.shows {
-				server.AwaitScript(browser, t, fmt.Sprintf(`((window.refused?.innerText ?? "") + alarms.innerText).includes(%q)`, text))
+				browser.Await(tab, t, fmt.Sprintf(`((window.refused?.innerText ?? "") + alarms.innerText).includes(%q)`, text))
 			}
-			wantTrue(browser, t, fmt.Sprintf(`!/OUTPUT|VALUE|%s/.test(document.querySelector("main").innerHTML)`, view.hides))
-			wantTrue(browser, t, `new Set(peers.querySelector(".problem").innerText.split("\n")).size == 5`)
+			wantTrue(tab, t, fmt.Sprintf(`!/OUTPUT|VALUE|%s/.test(document.querySelector("main").innerHTML)`, view.hides))
+			wantTrue(tab, t, `new Set(peers.querySelector(".problem").innerText.split("\n")).size == 5`)
 			for _, width := range []int{1280, 390} {
-				server.TakePicture(browser, t, filepath.Join(server.PictureFolder(t), fmt.Sprintf("agents-%s-%d.png", view.name, width)), width, "light")
+				browser.Picture(tab, t, filepath.Join(browser.PictureFolder(t), fmt.Sprintf("agents-%s-%d.png", view.name, width)), width, "light")
 			}
-			wantTrue(browser, t, fmt.Sprintf(`filter.value = %q; filter.dispatchEvent(new Event("input"));
+			wantTrue(tab, t, fmt.Sprintf(`filter.value = %q; filter.dispatchEvent(new Event("input"));
 				[...alarms.querySelectorAll(".issue:not([hidden]) .kind")].map((e) => e.textContent).join() == "registration-failing"`, view.find))
 		})
 	}
@@ -126,18 +126,18 @@ func TestStatusPageOfRealAgentsInBrowser(t *testing.T) {
 	for i := range 20 {
 		put(fmt.Sprint("/old/", i))
 	}
-	server.AwaitScript(browser, t, `changes.innerText.includes("/old/19")`)
-	wantTrue(browser, t, `window.list = changes.querySelector(".scroll"); window.row = list.querySelectorAll("tr")[5]; window.text = row.cells[3].innerText;
+	browser.Await(tab, t, `changes.innerText.includes("/old/19")`)
+	wantTrue(tab, t, `window.list = changes.querySelector(".scroll"); window.row = list.querySelectorAll("tr")[5]; window.text = row.cells[3].innerText;
 		window.place = () => row.getBoundingClientRect().top - list.getBoundingClientRect().top; list.scrollTop += place() - 5; Math.abs(place() - 5) < 2`)
 	put("/new")
-	server.AwaitScript(browser, t, `changes.innerText.includes("/new")`)
-	wantTrue(browser, t, `row.cells[3].innerText == text && Math.abs(place() - 5) < 2`)
+	browser.Await(tab, t, `changes.innerText.includes("/new")`)
+	wantTrue(tab, t, `row.cells[3].innerText == text && Math.abs(place() - 5) < 2`)
 }
 
 // wantTrue checks that an expression is true on the page now.
-func wantTrue(browser context.Context, t *testing.T, expression string) {
+func wantTrue(tab context.Context, t *testing.T, expression string) {
 	t.Helper()
-	if is, err := chromedp.Run(browser, chromedp.Evaluate[bool](expression)); err != nil || !is {
+	if is, err := chromedp.Run(tab, chromedp.Evaluate[bool](expression)); err != nil || !is {
 		t.Errorf("%s: %t, %v", expression, is, err)
 	}
 }
