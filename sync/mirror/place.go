@@ -213,7 +213,8 @@ func (pl *placer) stageFiles(ctx context.Context, items []plan.Item, onTrial boo
 	var files []staged
 	pool := fsys.NewSyncPool(len(items))
 	gone, err := pl.fetcher.fetch(ctx, items, func(i plan.Item, f File, r io.Reader) error {
-		reloads := f.Reload && isOwn(i) && f.Version.HLC > i.Base.Version.HLC
+		runsOther := onTrial && pl.postponed.isOn() // then the old bytes are new to the application, and need their probe
+		reloads := (f.Reload || runsOther) && isOwn(i) && f.Version.HLC > i.Base.Version.HLC
 		got, err := pl.stageFile(i, r, pool, onTrial, reloads)
 		if err != nil {
 			return pl.todo.fail(i.Path, err)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"syncagent/internal/progress"
 	"syncagent/sync/trigger"
 )
 
@@ -43,12 +44,17 @@ func (s *overtakenSite) decide(value string, turn Turn) {
 	s.m.Decide(Decision{Change: Ruling{About: s.m.Snapshot().Waiting(), Turn: turn}})
 }
 
-// overtake starts the mirror, and writes 204 while a bad value is on probe.
-func (s *overtakenSite) overtake(turn Turn) {
+// startBadValue starts the mirror, and returns when a bad value is on probe.
+func (s *overtakenSite) startBadValue() {
 	s.m = s.run()
 	eventually(s.t, "the site is up", func() bool { return s.m.Status().State == StateOK && s.loaded() == "200" })
 	s.decide("500", Turn{Take: true})
 	eventually(s.t, "the bad value", func() bool { return s.loaded() == "200500" })
+}
+
+// overtake writes 204 while a bad value is on probe.
+func (s *overtakenSite) overtake(turn Turn) {
+	s.startBadValue()
 	s.decide("204", turn)
 }
 
@@ -81,6 +87,27 @@ func TestOldFilesAreLoadedAfterAnOvertakenProbeOnlyIfNeeded(t *testing.T) {
 				s.expectNext(c.want)
 			})
 		}
+	}
+}
+
+func TestOldBytesThatOvertakeAProbePassOnlyWithTheirOwn(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"trial", "trigger"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			s := newOvertakenSite(t, how)
+			s.startBadValue()
+			s.decide("200", Turn{Take: true})
+			s.expectNext("200")
+			var p Progress
+			eventually(t, "a verdict", func() bool {
+				p, _ = s.m.Progress("/p/a")
+				return p.Verdict.Result == progress.ResultPassed
+			})
+			if !p.Verdict.Tests.Has(progress.TestProbe) {
+				t.Errorf("the value has passed without the probe: %+v", p.Verdict)
+			}
+		})
 	}
 }
 
