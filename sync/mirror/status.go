@@ -152,6 +152,9 @@ func (s *session) pathFaults() map[string]pathFault {
 			faults[p] = pathFault{now.Pending.Decision.Why.HeldBack(), s.desired.Files[p].Version, progress.FaultStopped}
 		}
 	}
+	if s.stepper.TextIsNext() {
+		delete(faults, s.o.File)
+	}
 	s.delayer.addFaults(faults)
 	return faults
 }

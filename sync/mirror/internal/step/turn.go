@@ -27,6 +27,10 @@ func (s *Stepper) HoldsBack(path string) bool {
 	return (pending && !s.Held().IsZero()) || s.o.Gate.SetAside()[s.absolute(path)].Held != ""
 }
 
+// TextIsNext reports whether the next pass tries another text for a composed file, on top of the last good one. Until then, whatever keeps
+// the change out of that file says nothing about the values in that text, such as those of a rollout.
+func (s *Stepper) TextIsNext() bool { return s.o.Composer != nil && s.tried.exemptWaits }
+
 // leaveBehind records why paths stay at their last good state, and when the first of their files expires. Paths that only wait for
 // their turn stay dirty.
 func (s *Stepper) leaveBehind(all parts, refusal string, exempt step) {
