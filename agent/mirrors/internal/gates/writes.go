@@ -37,6 +37,7 @@ type claim struct {
 	held   holdup.Reason // why it will not, without names of files; zero: it waits or is ready
 	by     wave.Blocker  // with held: see suspendedValue.By
 	asked  time.Time     // when the look began that made it wait for another host; zero: it waits for none
+	tried  bool          // with asked: that host is trying the writes
 	at     time.Time
 
 	// retries says that commands of the mirror have refused the writes, and that it tries them again with a repair: see retries.go.
@@ -191,9 +192,9 @@ func mirrorOf(claim string) string {
 }
 
 // blocking returns the claim of another gate that keeps a gate from taking its change, and a write of that change by which they are
-// linked. Gates are also linked through third ones. A claim that is held comes before one that waits. One that is
-// only held by the failed check of some hosts does not count: see checkedApart. Nor does the refusal of a write with which the gate's own
-// mirror has failed, too.
+// linked. Gates are also linked through third ones. A claim that is held comes first, and then one that another host tries. One that
+// is only held by the failed check of some hosts does not count: see checkedApart. Nor does the refusal of a write with which the gate's
+// own mirror has failed, too.
 func (all *claims) blocking(gate string, apart map[wave.ID]bool, failed writeSet) (blocks claim, by string, found bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -225,7 +226,8 @@ func (all *claims) blocking(gate string, apart map[wave.ID]bool, failed writeSet
 					linked[write] = own
 				}
 			}
-			if !other.ready && !isCheckOf(apart, other.by) && blocks.held.IsZero() {
+			weighsMore := blocks.held.IsZero() && (!blocks.tried || !other.held.IsZero())
+			if !other.ready && !isCheckOf(apart, other.by) && weighsMore {
 				blocks, by, found = other, own, true
 			}
 		}
@@ -278,24 +280,26 @@ func (g *Gate) noteClaims(s *state.Full, refuses bool) {
 }
 
 // withOtherGates returns the decision about a change, given the gate's own and its verdict. The first host waits only for one more look of
-// a gate that waits: the turns of both may depend on this one. Lacks has the change, and the versions that it skips.
+// a gate that waits, since the turns of both may depend on this one, and for the verdict of a host that is already trying the other part.
+// Lacks has the change, and the versions that it skips.
 func (g *Gate) withOtherGates(own decision, v wave.Verdict, lacks []mirror.Planned) decision {
 	mine := claim{writes: writesOf(lacks), ready: v.Take, repairs: g.failedWrites()}
 	if v.Held {
 		mine.held, mine.by = own.Why.Brief(), own.stoppedBy
 	} else if !v.Take && v.Step > 0 {
-		mine.asked = own.at
+		mine.asked, mine.tried = own.at, v.Why.Kind == holdup.WaitTrying
 	}
 	g.claims.set(g.dir, mine)
 	other, by, blocked := g.claims.blocking(g.dir, g.checkedApart(lacks), mine.repairs)
 	outdated := g.awaitsLook(v, other)
+	awaitsVerdict := other.tried && !g.LockOnly
 	switch {
 	case !blocked, v.Held:
 		return own
 	case !other.held.IsZero() && !g.mayRepair(other, lacks[0]):
 		own.stoppedBy, own.unused = other.by, v.Take
 		own.Turn = mirror.Turn{Held: true, Why: other.held, Culprit: pathOfWrite(lacks, by)}
-	case v.Take && (v.Step > 1 || !other.held.IsZero() || outdated):
+	case v.Take && (v.Step > 1 || !other.held.IsZero() || outdated || awaitsVerdict):
 		own.Turn = mirror.Turn{Why: holdup.Reason{Kind: holdup.WaitOtherMirror}}
 	}
 	return own

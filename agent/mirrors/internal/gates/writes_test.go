@@ -30,6 +30,21 @@ func TestG14_FirstTurnOfAKeyWaitsForOneMoreLookAtItsSite(t *testing.T) {
 	}
 }
 
+// No other host has the key, so this one is its first. It must not have the key if the site is refused a moment later.
+func TestG14_FirstTurnOfAKeyWaitsForTheVerdictOnItsSite(t *testing.T) {
+	t.Parallel()
+	a := newAsked(t)
+	host, settings := &Host{memory: a.memory, claims: a.gate.claims}, state.WaveSettings{Steps: a.gate.Steps}
+	key, site := host.NewGate("/key", settings), host.NewGate("/site", settings)
+	for _, why := range []holdup.ReasonKind{holdup.WaitTrying, holdup.WaitSoaking} {
+		site.withOtherGates(decision{at: time.Now().Add(time.Minute)}, wave.Verdict{Step: 1, Why: holdup.Reason{Kind: why}}, a.change)
+		goes := key.withOtherGates(decision{Take: true}, wave.Verdict{Take: true, Step: 1}, a.change).Take
+		if goes == (why == holdup.WaitTrying) {
+			t.Errorf("the site waits with the reason %q, and the key goes live: %t", why, goes)
+		}
+	}
+}
+
 func TestG14_TurnForAnEarlierWriteSparesNoLook(t *testing.T) {
 	t.Parallel()
 	a := newAsked(t)
