@@ -19,6 +19,7 @@ import (
 // The mirror has a permission if the agent has granted it the lock, or if an operator has said to skip the lock. A permission serves one
 // change, with its rollback. The next change waits until the lock was given back, so that other hosts get their turn. Only the repair of
 // a failed change does not wait, since the lock cannot be given back before it. A change that has overtaken a probe may be such a repair.
+// The command for a mirror's first files counts as a change, and comes before any other.
 type User struct {
 	// prefix names the lock.
 	prefix string
@@ -34,8 +35,8 @@ type User struct {
 	// skippedAt is when an operator last said to skip the lock.
 	skippedAt time.Time
 
-	// The next six flags are independent of each other and of skip, so they are not one state. The agent decides granted, the mirror's
-	// commands decide used, fails, overtaken and commandWaits, and its waves decide changeDue.
+	// The next seven flags are independent of each other and of skip, so they are not one state. The agent decides granted, the mirror's
+	// commands decide used, fails, overtaken, first and commandWaits, and its waves decide changeDue.
 
 	// granted says that the agent's last answer has granted the lock, and that the mirror has not given it back since.
 	granted bool
@@ -43,8 +44,8 @@ type User struct {
 	used bool
 	// fails says that the mirror's last command or probe had failed when Run last looked.
 	fails bool
-	// overtaken is restartlock.Use.Overtaken as of that look.
-	overtaken bool
+	// overtaken and first are those of restartlock.Use, as of that look.
+	overtaken, first bool
 	// commandWaits says that the last call of MayRun was refused.
 	commandWaits bool
 	// changeDue says that a change needs the lock, and that its waves would let it through.
@@ -74,7 +75,8 @@ func (u *User) isPermitted() bool { return u.granted || u.skip.inForce() }
 // mayChange reports whether a change may go through: as the first under a permission, or as a repair. The caller has locked mu.
 func (u *User) mayChange() bool {
 	repairs := u.granted && (u.fails || u.overtaken)
-	return repairs || (u.isPermitted() && !u.used)
+	isNext := (u.granted && !u.first) || u.skip.inForce()
+	return repairs || (isNext && !u.used)
 }
 
 // MayRun reports whether a command may start now, and asks for the lock otherwise.

@@ -91,8 +91,8 @@ func (u *User) need(look func() restartlock.Use) (need apiv1.LockRequest_Need, f
 	use := look() // without mu, because look takes the mirror's mutexes
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if use.Fails != u.fails || use.Overtaken != u.overtaken {
-		u.fails, u.overtaken = use.Fails, use.Overtaken
+	if use.Fails != u.fails || use.Overtaken != u.overtaken || use.First != u.first {
+		u.fails, u.overtaken, u.first = use.Fails, use.Overtaken, use.First
 		u.notify()
 	}
 	awaitsChange := u.changeDue && !u.used

@@ -75,6 +75,19 @@ func TestG17_OnlyARepairFollowsUnderTheSameGrant(t *testing.T) {
 	}
 }
 
+func TestG17_NoChangeGoesBeforeTheFirstCommand(t *testing.T) {
+	u := NewUser(testLock, func([]string) bool { return true })
+	u.need(func() restartlock.Use { return restartlock.Use{Works: true, First: true} })
+	u.noteAnswer(apiv1.LockRequest_NEED_WANT, &apiv1.LockAnswer{Granted: true, Grant: "G1"}, nil)
+	if u.AtGate(testChange, true) {
+		t.Error("the change goes first")
+	}
+	u.Skip()
+	if !u.AtGate(testChange, true) {
+		t.Error("the change waits, although an operator has confirmed it")
+	}
+}
+
 func TestG17_CommandThatStartsDuringALookKeepsTheLock(t *testing.T) {
 	u := grantedUser(t)
 	need, _ := u.need(func() restartlock.Use { u.MayRun(); return restartlock.Use{} })

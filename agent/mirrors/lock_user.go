@@ -34,7 +34,10 @@ func (one *Mirror) lockPurpose() *apiv1.LockPurpose {
 	if !one.runs() || word == mirror.StateHalted || word == mirror.StateFailing {
 		return nil
 	}
-	change := one.Snapshot().Locked()
+	var change []mirror.Planned
+	if !one.LockUse().First { // else the change waits for that command
+		change = one.Snapshot().Locked()
+	}
 	state.SortNewestFirst(change)
 	return &apiv1.LockPurpose{Values: state.WaitingValues(state.Remembered(change)), Probes: one.times.probe > 0}
 }

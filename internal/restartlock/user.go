@@ -23,6 +23,9 @@ type Use struct {
 	Probes bool // the probe has not passed since the last command
 	// Overtaken, with Probes, says that a later change has ended the trial before its verdict. That change takes its place under the lock.
 	Overtaken bool
+	// First, with Works, says that the command for the first files has yet to run. No change goes before it: the application would start
+	// with files that no host has passed.
+	First bool
 }
 
 // IsBusy reports whether more than the probe is left to do.

@@ -143,6 +143,8 @@ func (m *Mirror) LockUse() (use restartlock.Use) {
 	use = m.lock.commandUse(m.o.Triggers, j)
 	use.Works = use.Works || passes
 	use.Fails = use.Fails || m.lock.lookout.Load().keepsFailing()
+	needsRepair := use.Fails || m.lock.check.lastFailure().Err != nil || m.o.Triggers.IsHeld()
+	use.First = j.Standing().FirstRun && use.Works && !needsRepair
 	return use
 }
 
@@ -175,6 +177,9 @@ func (a *applier) lockForCheck(ctx context.Context, paths []string) (goesOn bool
 		return true, nil
 	}
 	paths = slices.DeleteFunc(paths, func(path string) bool { return !a.o.runsCommandFor(path) })
+	if len(paths) > 0 {
+		a.lockCheck.beforeStep()
+	}
 	skipsCheck := func(path string) bool { return a.stepper.SkipsCheck(path) || a.edits.board.mayUndo(path) }
 	if a.stepper.Forced() && slices.ContainsFunc(paths, skipsCheck) {
 		a.lockCheck.excuse()

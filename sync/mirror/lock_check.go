@@ -15,7 +15,7 @@ import (
 // any other command, the check runs on the files in place. If it fails there, the files stay, the lock goes back, and both are tried again.
 //
 // A check that has passed clears all runs until the commands and the probe have succeeded. So a holder repeats its command, and rolls
-// back, whatever the check would say of an application that the command has taken down.
+// back, whatever the check would say of an application that the command has taken down. Once that is up, the next step needs another.
 //
 // These commands need no check:
 //
@@ -114,6 +114,15 @@ func (lc *lockCheck) applies() bool { return lc != nil && lc.lock != nil && lc.l
 // beforePlan ends the clearance of commands that have succeeded. The lock may stay for the next step, but the check is old by then.
 func (lc *lockCheck) beforePlan() {
 	if lc.applies() && lc.lock.commandUse(lc.o.Triggers, lc.j) == (restartlock.Use{}) {
+		lc.lock.check.set("")
+	}
+}
+
+// beforeStep also ends it if the application answers again, and only the rest of the hold keeps the lock. The command of the next step
+// takes a member down that is up, so it needs a check of its own.
+func (lc *lockCheck) beforeStep() {
+	onlyProbes := lc.lock.commandUse(lc.o.Triggers, lc.j) == restartlock.Use{Probes: true}
+	if onlyProbes && lc.lock.lookout.Load().isUp() {
 		lc.lock.check.set("")
 	}
 }

@@ -39,6 +39,7 @@ type lookout struct {
 	mu     sync.Mutex
 	job    check.Job
 	due    bool               // the probe has not passed since the last forced step
+	up     bool               // it has run since then, and its last run has succeeded
 	paused bool               // a pass changes files, or runs the probe itself
 	cancel context.CancelFunc // ends the present series of runs
 
@@ -100,7 +101,7 @@ func (l *lookout) resume() {
 // forced is called during a pause, before a forced step changes these files.
 func (l *lookout) forced(paths []string) {
 	l.change(func() {
-		l.job.Paths = nil
+		l.job.Paths, l.up = nil, false
 		for _, path := range paths {
 			l.job.Paths = append(l.job.Paths, l.o.absolute(path))
 		}
@@ -140,6 +141,12 @@ func (l *lookout) IsDue() (due bool) {
 	return due
 }
 
+// isUp reports whether the application answers the probe since the last forced step, even if the hold is not over.
+func (l *lookout) isUp() (up bool) {
+	l.change(func() { up = l.up })
+	return up
+}
+
 // keepsFailing reports whether the probe has failed for longer than a trial gives the application to come up. Until then a restart lock
 // must not take the next change of the host for a repair.
 func (l *lookout) keepsFailing() (fails bool) {
@@ -175,6 +182,7 @@ func (l *lookout) setDue(due bool) {
 
 // report posts the result of a run. It needs the lock.
 func (l *lookout) report(failure error) {
+	l.up = failure == nil
 	switch postponed := l.postponed.isOn(); {
 	case postponed && failure != nil: // after the timeout, one failure has the old files loaded
 		l.failedLast = time.Now()

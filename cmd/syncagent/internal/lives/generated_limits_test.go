@@ -36,8 +36,6 @@ var (
 		"A failed check stops only its own host, and the next one runs its check")
 	firstOwnFiles = stated("a new host tried the first files below its own name",
 		"A new mirror writes its first files, or takes over existing ones | No waves, but commands can refuse the files")
-	unbrokenLock = stated("old files came back at the very end of a probe, without a check",
-		"A command that has run is repeated or rolled back, and its host has held the lock without a break")
 	resumedProbe = stated("a mirror was stopped during the hold, and repeated or rolled back its command without a check",
 		"A command that has run is repeated or rolled back, and its host has held the lock without a break")
 	silentInSteps = stated("a rollout went on without a host of an earlier step that had fallen silent",

@@ -105,8 +105,6 @@ func (h *history) judgeRestart(a *lockedApp, r appRun, fresh []*word, rivals []*
 		h.excuse(lockConfirmed)
 	case len(down) > 0:
 		h.breach("the lock", "%v came while %s was down from its restart at %v", r, down[0].app, down[0].restart.at)
-	case len(fresh) == 0 && a.upAt > 0 && r.at < a.upAt+jitter:
-		h.excuse(unbrokenLock)
 	case len(fresh) == 0 && a.wellAt == forever && h.wasStoppedInHold(a, rivals, troubleKind.stopsAgent): // its probe has failed since
 		h.excuse(resumedProbe)
 	case slices.Equal(r.words, a.restart.words) && h.wasStoppedInHold(a, rivals, func(k troubleKind) bool { return k == servicesOff || k.stopsAgent() }):

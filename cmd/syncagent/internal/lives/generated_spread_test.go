@@ -84,11 +84,6 @@ func (h *history) requireTestedStart(w *word) {
 		if !slices.ContainsFunc(h.peersOf(a), couldTell) || h.troubled(a.node, a.node.joined, runs[0].at, networkCut.is) {
 			continue
 		}
-		hadFilled := a.node.joined+reaction < w.deploy.began && !a.rollback && !a.probe // such files wait for no lock, only their command does
-		if a.lock && hadFilled {
-			h.seen.add("no law applies", "the first restart of a new host that has become the canary of a later write, and has no rollback")
-			continue
-		}
 		h.seen.add("judged", "first files of a host that joins during a bad change")
 		if runs[0].has(w) && !runs[0].blameless && !(w.deploy.isRollout() && w.deploy.hasStepped(a.node)) {
 			h.breach("spread", "%s is new, and has started with %v, which no host had passed", a, w)

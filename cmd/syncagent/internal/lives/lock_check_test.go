@@ -3,6 +3,7 @@ package lives
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,6 +105,25 @@ func TestG17_RolloutGoesBackWhileAMemberIsDown(t *testing.T) {
 		c.wantText(c.a.run("mirror", "confirm", c.target(c.a)), "skipping the restart lock")
 		c.wantRestarts("a")
 		c.awaitLoaded("first", c.a)
+	})
+}
+
+// The member is up again after an undone edit, and its host keeps the lock only for the rest of the hold.
+func TestG17_CheckCountsNoLongerOnceTheMemberIsUp(t *testing.T) {
+	bothForms(t, lockForm{asks: true}, func(c *cluster) {
+		ended := make(chan result, 1)
+		go func() {
+			ended <- c.depot.try("rollout", "start", "/app", "--from", c.tree("second"), "--steps", "a,b,all", "--hold", "5m")
+		}()
+		c.awaitLoaded("second", c.a)
+		c.forget()
+		c.chmod(c.a)
+		c.await("the member is up", func() bool { return strings.Contains(c.read(filepath.Join(c.dir, "log")), "restart a\nwell a") })
+		c.crash(c.c)
+		c.forget()
+		c.depot.try("rollout", "stop", "/app")
+		<-ended
+		c.wantWaitForCheck(c.a)
 	})
 }
 

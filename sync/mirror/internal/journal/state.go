@@ -192,7 +192,7 @@ func (l *state) conclude(o Outcome) {
 		l.promote(p)
 	}
 	if l.ID != "" {
-		l.changes.moved(o, changed, alters)
+		l.changes.moved(o, changed, alters, l.Fill)
 		l.changes.moveValues(composed, values)
 	}
 	if swapped { // a run may have ended meanwhile

@@ -51,6 +51,10 @@ type change struct {
 	Verdict progress.Verdict  `json:"verdict,omitzero"` // as recorded; zero: none yet
 	// While it is open: its only path had passed in its turn before, with this template. A rollback brings that proof back with the text.
 	Replaces string `json:"replaces,omitempty"`
+
+	// first says that it has the first files of the directory, and that no trigger has run since. A replay finds that again, but not
+	// in a rewritten journal: the release before would refuse another field.
+	first bool
 }
 
 // resumption ends a rewritten journal. The lines after it open changes again.
@@ -102,6 +106,7 @@ func (all *changes) move(path string, to *change) {
 	delete(from.Paths, path)
 	for name, seq := range from.Awaits {
 		to.await(name, seq)
+		to.first = to.first || from.first
 	}
 }
 
@@ -120,7 +125,7 @@ func (c *change) fail(name, why string) {
 }
 
 // moved takes in an outcome and its paths. Alters says that at least one of their files differs from before.
-func (all *changes) moved(o Outcome, paths map[string]Mark, alters bool) {
+func (all *changes) moved(o Outcome, paths map[string]Mark, alters bool, fill Fill) {
 	if len(paths) == 0 {
 		return
 	}
@@ -129,6 +134,7 @@ func (all *changes) moved(o Outcome, paths map[string]Mark, alters bool) {
 		c = all.begin(o.Seq)
 	}
 	c.Open, c.Alters, all.open = true, c.Alters || alters, c
+	c.first = c.first || fill == FirstFill
 	for _, name := range o.Due {
 		c.await(name, o.Seq)
 		delete(c.Failed, name)
@@ -190,6 +196,7 @@ func (all *changes) ran(r Ran, again bool) {
 		if awaited && seq > r.Seq || !awaited && !failed {
 			continue
 		}
+		c.first = false
 		if !again {
 			delete(c.Awaits, r.Trigger)
 		}
@@ -402,6 +409,7 @@ func (c *change) recorded() progress.Verdict {
 type Standing struct {
 	Absent    progress.Verdict   // see Summary.Verdict
 	Unsettled []progress.Verdict // of the changes in place, the oldest first; nobody changes it
+	FirstRun  bool               // a run is due for the first files of the directory, and none has ended yet
 }
 
 // Standing does not wait for a write, which may hang.
@@ -418,6 +426,7 @@ func (j *Journal) publish() {
 	for _, c := range j.state.changes.list {
 		if !c.isSettled() && len(c.Paths) > 0 {
 			now.Unsettled = append(now.Unsettled, c.recorded())
+			now.FirstRun = now.FirstRun || (c.first && len(c.Awaits) > 0)
 		}
 	}
 	j.standing.Store(&now)
