@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -117,6 +118,28 @@ func TestG14_NoErrorSwitchesTheWavesOfAServiceOff(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Its prefix is a value, so another mirror is about to take its place. If it said that it lacks the value, a new host would leave that out.
+func TestG14_MirrorThatIsOfNoKindYetIsNoWitnessOfAFill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRefusedService(t)
+		s.write(crdtstore.Op{Path: "/p", Value: []byte("cert")})
+		settings := &config.MirrorConfig{Prefix: "/p", Dir: filepath.Join(s.dir, "p"), Mode: "pull", Waves: []string{"1", "all"}}
+		one, err := New(settings, source.InAgent(s.store), Setup{StateDir: s.state, Log: quiet(), Poll: time.Second, Kind: Kind{Open: true}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() { _ = one.Serve(ctx, &client.Client{Mirrors: &s.agent}) }) // it ends with ctx
+		time.Sleep(10 * time.Second)
+		if one.lastGood().Known {
+			t.Error("it claims a last good state without the value")
+		}
+	})
 }
 
 func TestG14_OnlyWavesNeedTheRightToReport(t *testing.T) {

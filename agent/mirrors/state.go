@@ -129,6 +129,9 @@ func (one *Mirror) lastGood() (g state.LastGood) {
 	if len(steps) == 0 && !one.guarded {
 		return g
 	}
+	if one.Snapshot().Undecided { // it lacks its value only until the mirror of a single file takes its place, and holds nothing back
+		return g
+	}
 	if one.template != nil {
 		text, known := one.Text().LastGood()
 		if !known {
