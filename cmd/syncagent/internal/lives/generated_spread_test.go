@@ -84,6 +84,10 @@ func (h *history) requireTestedStart(w *word) {
 		if !slices.ContainsFunc(h.peersOf(a), couldTell) || h.troubled(a.node, a.node.joined, runs[0].at, networkCut.is) {
 			continue
 		}
+		if w.batch != nil && a.node.joined >= w.deploy.began { // no other host runs its files
+			h.excuse(firstOwnFiles)
+			continue
+		}
 		h.seen.add("judged", "first files of a host that joins during a bad change")
 		if runs[0].has(w) && !runs[0].blameless && !(w.deploy.isRollout() && w.deploy.hasStepped(a.node)) {
 			h.breach("spread", "%s is new, and has started with %v, which no host had passed", a, w)
