@@ -69,7 +69,10 @@ type condition struct {
 	Mirrors []mirrorState
 }
 
-type mirrorState struct{ Dir, State string }
+type mirrorState struct {
+	Dir, State string
+	LockWait   string `json:"lock_wait"`
+}
 
 func (n *node) condition() condition { return decode[condition](n.t, n.look("status"))[0] }
 

@@ -363,7 +363,8 @@ func (h *history) confirmRemovals() {
 		if len(a.wants(h.stock)) > 0 || len(a.files()) == 0 {
 			continue
 		}
-		if slices.Contains(a.node.condition().Mirrors, mirrorState{a.target(), "held"}) {
+		isHeld := func(m mirrorState) bool { return m.Dir == a.target() && m.State == "held" }
+		if slices.ContainsFunc(a.node.condition().Mirrors, isHeld) {
 			h.seen.add("event", "a held removal is confirmed")
 			h.confirm(a)
 		}

@@ -179,7 +179,8 @@ func (h *history) unfinished() string {
 		if n.follows {
 			mirrors++
 		}
-		if len(those(s.Mirrors, func(m mirrorState) bool { return m.State == "ok" })) != mirrors {
+		rests := func(m mirrorState) bool { return m.State == "ok" && m.LockWait == "" } // the command for an undone edit may still wait
+		if len(those(s.Mirrors, rests)) != mirrors {
 			return fmt.Sprintf("the mirrors of %s are %v", n.name, s.Mirrors)
 		}
 		if len(n.connected()) < len(h.members())-1 {
