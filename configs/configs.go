@@ -2,7 +2,7 @@
 // configuration is embedded, because `syncagent init` and `syncagent join` write it.
 package configs
 
-import _ "embed"
+import "embed"
 
 // Example is syncagent.yaml: every key with its default value and what it is for.
 //
@@ -13,3 +13,8 @@ var Example []byte
 //
 //go:embed syncagent.schema.json
 var Schema []byte
+
+// Units has the units of systemd, for measurements that run their commands without it.
+//
+//go:embed *.service
+var Units embed.FS

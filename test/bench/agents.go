@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -117,21 +116,25 @@ func (c costs) since(before costs) string {
 }
 
 func costsOf(h *process.Host) (c costs, err error) {
-	proc := fmt.Sprintf("/proc/%d/", h.Agent.Process.Pid)
-	stat, err := os.ReadFile(proc + "stat")
+	c.processor, _, err = ticksOf(h.Agent.Process.Pid)
 	if err != nil {
 		return c, err
 	}
-	_, afterName, _ := strings.Cut(string(stat), ") ")
-	for _, field := range strings.Fields(afterName)[11:13] { // in user mode and in the kernel, 100 a second
-		ticks, err := strconv.ParseInt(field, 10, 64)
-		if err != nil {
-			return c, err
-		}
-		c.processor += time.Duration(ticks) * time.Second / 100
-	}
 	c.written, err = writtenBy(h.Agent.Process.Pid)
 	return c, err
+}
+
+// ticksOf returns the CPU time of a process, and that of the children for which it has waited.
+func ticksOf(pid int) (own, children time.Duration, err error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, 0, err
+	}
+	_, afterName, _ := strings.Cut(string(stat), ") ")
+	var user, kernel, childUser, childKernel int64
+	_, err = fmt.Sscan(strings.Join(strings.Fields(afterName)[11:], " "), &user, &kernel, &childUser, &childKernel)
+	const tick = time.Second / 100
+	return time.Duration(user+kernel) * tick, time.Duration(childUser+childKernel) * tick, err
 }
 
 // writtenBy returns the bytes that a process has sent to the disk. The kernel counts a whole folio when it becomes dirty.

@@ -31,15 +31,15 @@ func consulCluster(dir string, nodes int) (*servers, error) {
 		return nil, fmt.Errorf("%w: consul is not installed (conda-forge has it)", errAbsent)
 	}
 	ports := freePorts(3 * nodes)
-	s := &servers{}
+	s := &servers{gossip: fmt.Sprint("127.0.0.1:", ports[0])}
 	for i := range nodes {
 		home, own := filepath.Join(dir, fmt.Sprint("consul", i)), ports[3*i:]
 		address := fmt.Sprint("127.0.0.", i+1) // newer versions open ports that older ones cannot be told to leave closed
 		config := fmt.Sprintf(`{"server": true, "bootstrap_expect": %d, "node_name": "s%d", "data_dir": %q,
-			"bind_addr": %q, "client_addr": %q, "addresses": {"http": %q}, "retry_join": ["127.0.0.1:%d"], "retry_interval": "200ms",
+			"bind_addr": %q, "client_addr": %q, "addresses": {"http": %q}, "retry_join": [%q], "retry_interval": "200ms",
 			"ports": {"serf_lan": %d, "server": %d, "http": %d, "serf_wan": -1, "dns": -1, "grpc": -1},
 			"disable_update_check": true, "disable_anonymous_signature": true, "performance": {"raft_multiplier": 1}}`,
-			nodes, i, home, address, address, address+" unix://"+consulSocket(dir, i), ports[0], own[0], own[1], own[2])
+			nodes, i, home, address, address, address+" unix://"+consulSocket(dir, i), s.gossip, own[0], own[1], own[2])
 		if err := os.WriteFile(home+".json", []byte(config), 0o600); err != nil {
 			return nil, err
 		}
@@ -57,11 +57,28 @@ func consulCluster(dir string, nodes int) (*servers, error) {
 	return s, nil
 }
 
+// consulClientAgent runs an agent that is a client of the servers. It returns its process and its URL, once it answers.
+func consulClientAgent(dir string, s *servers) (pid int, url string) {
+	const address = "127.0.0.9" // see consulCluster
+	ports := freePorts(2)
+	config := fmt.Sprintf(`{"node_name": "client", "data_dir": %q, "bind_addr": %[2]q, "client_addr": %[2]q, "retry_join": [%q], "retry_interval": "200ms",
+		"ports": {"serf_lan": %d, "http": %d, "dns": -1, "grpc": -1}, "disable_update_check": true, "disable_anonymous_signature": true}`,
+		filepath.Join(dir, "client"), address, s.gossip, ports[0], ports[1])
+	cmd := exec.Command("consul", "agent", "-config-file", textFile(dir, "client.json", config))
+	cmd.Stderr = os.Stderr
+	startProcess(cmd)
+	url = "http://" + net.JoinHostPort(address, fmt.Sprint(ports[1]))
+	check(process.Await(time.Minute, 100*time.Millisecond, func() error { return consulPut(url, "ready", "") }))
+	return cmd.Process.Pid, url
+}
+
 const consulTemplate = "consul-template"
+
+var errNoConsulTemplate = fmt.Errorf("%w: consul-template is not installed (go install builds it)", errAbsent)
 
 func consulTemplateServers(dir string) (*servers, error) {
 	if _, err := exec.LookPath(consulTemplate); err != nil {
-		return nil, fmt.Errorf("%w: consul-template is not installed (go install builds it)", errAbsent)
+		return nil, errNoConsulTemplate
 	}
 	return consulServers(dir)
 }

@@ -38,7 +38,7 @@ func costStages() []stage {
 	for _, backends := range backendCounts {
 		jobs = append(jobs, job{fmt.Sprint("renewals of ", backends), 2 * time.Minute, renewals(backends)})
 	}
-	return []stage{{jobs, together}}
+	return []stage{{append(jobs, wholeHostJobs()...), together}}
 }
 
 // bytesWritten returns what processes have sent to the disk.

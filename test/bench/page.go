@@ -96,6 +96,8 @@ func headline(figures string) string {
 		{watchRow, "- **Latency:** a put is visible on another host after %s.\n"},
 		{putsRow, "- **Throughput:** three agents take %s durable puts a second from 64 callers.\n"},
 		{storeRow, "- **Memory:** an idle agent with 100,000 values needs %s.\n"},
+		{hostRow, "- **Idle CPU:** a host with the agent and ten template services uses %s of CPU time a second.\n"},
+		{hostMemoryRow, "- **Idle memory:** all processes of that host together have %s of private memory.\n"},
 	} {
 		_, cells, found := strings.Cut(figures, "\n| "+quote.row+" | ")
 		figure, _, _ := strings.Cut(cells, " |")

@@ -41,6 +41,8 @@ type servers struct {
 	pids []int
 	put  func(name, value string) error // below /m
 
+	gossip string // where a Consul client joins them
+
 	inputs   []io.Writer // of the watchers
 	watchers []int       // their processes
 }

@@ -28,7 +28,7 @@ const (
 
 // pageStages are the work of `make bench`. Slower measurements are figures of `make bench-all`.
 func pageStages() []stage {
-	return slices.Concat(reloadStages(), sizingStages(), costStages(), commandStages(), ageStages())
+	return slices.Concat(reloadStages(), sizingStages(), costStages(), commandStages(), startStages(), ageStages())
 }
 
 // jobsOf returns the jobs of all stages.

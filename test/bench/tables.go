@@ -9,10 +9,12 @@ import (
 
 // The rows that the README quotes.
 const (
-	reloadRow = "one value of 2 KB to 5 hosts, a put with `--wait`"
-	putsRow   = "durable puts a second, 64 callers"
-	watchRow  = "a put reaches a watch on another host"
-	storeRow  = "100,000 values"
+	reloadRow     = "one value of 2 KB to 5 hosts, a put with `--wait`"
+	putsRow       = "durable puts a second, 64 callers"
+	watchRow      = "a put reaches a watch on another host"
+	storeRow      = "100,000 values"
+	hostRow       = "ten templates: CPU time a second"
+	hostMemoryRow = "ten templates: private memory"
 )
 
 const unmeasured = "-"
@@ -74,6 +76,21 @@ func (r results) tables(n sizes) string {
 	row("an idle mirror of "+files+" files: disk writes", r.show("bytes a second", "mirror rest disk"), "", "")
 	row("idle: CPU time a second", ms("rest"), ms("etcd rest"), ms("Consul rest"))
 	row("idle: wake-ups a second", r.show("", "wakes"), r.show("", "etcd wakes"), r.show("", "Consul wakes"))
+
+	table("A whole idle host", "all its processes", "syncagent, with a service for each template", "a Consul client with "+consulTemplate)
+	host := func(work, unit, name string) { row(work, r.show(unit, name), r.show(unit, "Consul "+name)) }
+	host(hostRow, "ms", usualHost.name+" processor")
+	host(hostMemoryRow, "MB", usualHost.name+" memory")
+	row("private memory of one of those services", r.show("MB", usualHost.name+" service memory"), "")
+	host("100 templates: CPU time a second", "ms", busyHost.name+" processor")
+	host("100 templates: private memory", "MB", busyHost.name+" memory")
+	row("ten templates in a services file of 48 KB, the rest for other groups: CPU time a second", ms(sharingHost.name+" processor"), "")
+	row("the same: private memory", r.show("MB", sharingHost.name+" memory"), "")
+
+	table("CPU time of starts and checks", "work", "syncagent", consulTemplate)
+	row("the start of a command", ms("command start"), ms(consulTemplate+" start"))
+	row("one changed file among "+commas(min(checkedFiles, n.files))+", with `check: true`", ms("check processor"), "")
+	row("one among "+files+", with a check that names `$SYNCAGENT_STAGED`", ms("staged processor"), "")
 
 	table("CPU time of commands", "work, with the agent's share", "compared with", "ratio")
 	for _, c := range commandRatios {

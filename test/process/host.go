@@ -186,16 +186,22 @@ func (h *Host) Alive() bool { return h.Agent != nil && h.Agent.Alive() }
 // Memory returns a figure of the agent's process in bytes: VmRSS, VmHWM or RssAnon.
 func (h *Host) Memory(name string) float64 {
 	h.T.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.Agent.Process.Pid))
-	if err != nil {
-		h.T.Fatal(err)
-	}
-	_, after, _ := strings.Cut(string(status), "\n"+name+":")
-	kib, err := strconv.ParseFloat(strings.Fields(after + " none")[0], 64)
+	size, err := MemoryOf(h.Agent.Process.Pid, name)
 	if err != nil {
 		h.T.Fatalf("%s of %s: %v", name, h.Name, err)
 	}
-	return kib * 1024
+	return size
+}
+
+// MemoryOf is Memory for any process.
+func MemoryOf(pid int, name string) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, after, _ := strings.Cut(string(status), "\n"+name+":")
+	kib, err := strconv.ParseFloat(strings.Fields(after + " none")[0], 64)
+	return kib * 1024, err
 }
 
 func within() (context.Context, context.CancelFunc) {
