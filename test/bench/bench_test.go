@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,6 +79,25 @@ func TestCommandTableRuns(t *testing.T) {
 		if r[c.figure] <= 0 {
 			t.Errorf("%s is %g", c.figure, r[c.figure])
 		}
+	}
+}
+
+// The job replaces its process, so it has to run apart.
+func TestWholeHostRuns(t *testing.T) {
+	testkit.Slow(t)
+	if out, err := exec.Command("unshare", "--map-root-user", "--mount", "true").CombinedOutput(); err != nil {
+		t.Skipf("no namespaces here: %v: %s", err, out)
+	}
+	*scale = 0.001
+	if err := buildProgram(); err != nil {
+		t.Fatal(err)
+	}
+	r := results{}
+	if err := wholeHostJobs()[0].runApart(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+	if whole, service := r["host memory"], r["host service memory"]; service <= 0 || whole <= 10*service {
+		t.Errorf("the host has %g MB, and each of its ten services %g MB", whole, service)
 	}
 }
 

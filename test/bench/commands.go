@@ -55,7 +55,7 @@ func commandGoals() (all []goal) {
 }
 
 func commandStages() []stage {
-	return []stage{{[]job{{"commands", 3 * time.Minute, commandCosts}, {"commands, services", time.Minute, servicesCost}, {"commands, log", 3 * time.Minute, logCost}}, once}}
+	return []stage{{[]job{{"commands", 3 * time.Minute, commandCosts}, {"commands, services", time.Minute, servicesCost}, {"commands, log", 6 * time.Minute, logCost}}, once}}
 }
 
 // leastCPU returns the least CPU time of three runs of some work: in this process, in the commands that it runs, and in the agent.
@@ -178,13 +178,18 @@ func listTopByHTTP(h *process.Host) {
 	check(cmp.Or(stream.Err(), stream.Close()))
 }
 
+// absentHost returns the line of a policy for the host hNUMBER, which never starts.
+func absentHost(number int) string {
+	key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", number))
+	return fmt.Sprintf("identity h%d %s\n", number, record.KeyOf(key))
+}
+
 func servicesCost(dir string, _ sizes, r results) error {
 	h := processes(1)[0]
 	dryRun := func(services, hosts int) float64 {
 		policy, group := "syncagent-policy 1\n@hosts peer\n@hosts / rw\n"+h.Identity+"\n", "group @hosts "+h.Name
-		for i := range hosts - 1 { // they never start
-			key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", i))
-			policy += fmt.Sprintf("identity h%d %s\n", i, record.KeyOf(key))
+		for i := range hosts - 1 {
+			policy += absentHost(i)
 			group += fmt.Sprint(" h", i)
 		}
 		h.Must("acl", "apply", textFile(dir, "policy", policy+group+"\n"), "-y")

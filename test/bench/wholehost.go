@@ -55,7 +55,7 @@ func (w wholeHost) ours(dir string, n sizes, r results) error {
 	put := func(name, value string) error { return admin.Put("/m/"+name, value) }
 	w.putAll(put, "first")
 	admin.Must("services", "apply", textFile(dir, "services.yaml", services+others))
-	err := process.Await(3*time.Minute, 100*time.Millisecond, func() error {
+	err := process.Await(4*time.Minute, 100*time.Millisecond, func() error {
 		if started := len(m.pids("syncagent-render@")); started < w.templates {
 			return fmt.Errorf("%d of %d services have started:\n%s", started, w.templates, process.Tail(m.file("log"), 2000))
 		}
@@ -81,7 +81,7 @@ func (w wholeHost) otherGroups(admin *process.Host, dir string) (services string
 	policy := admin.Must("acl", "show")
 	for i := 0; len(services) < w.others; i++ {
 		if i%25 == 0 {
-			policy += fmt.Sprintf("group @g%d %s\n", i, admin.Name)
+			policy += absentHost(i) + fmt.Sprintf("group @g%d h%[1]d\n@g%[1]d peer\n@g%[1]d / read\n", i)
 			services += fmt.Sprintf("\"@g%d\":\n  mirrors:\n", i)
 		}
 		services += fmt.Sprintf("    - {name: m%d, prefix: /config/m%[1]d, dir: /srv/m%[1]d, check: 'm%[1]d -t', on_change: 'systemctl reload m%[1]d'}\n", i)
