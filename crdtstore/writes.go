@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"path"
 	"slices"
+	"sync"
 
 	"syncagent/crdtstore/internal/newest"
 	"syncagent/crdtstore/internal/schema"
@@ -46,15 +48,17 @@ type WriteQuery struct {
 	Heartbeats bool     // do not leave out heartbeats and renewals; without this, some are still given
 	InMemory   bool     // end where the index in memory ends, instead of reading all slots
 
-	// Enough is optional. It reports whether the caller needs no write of this time or earlier.
-	Enough func(record.HLC) bool
+	// Enough is optional. It reports whether the caller needs neither a write nor any earlier one. It is asked before the write is read,
+	// and after each of its paths, which come in the opposite order here.
+	Enough func(soFar Logged) bool
 }
 
 // firstPage is how many versions the first pass over all slots collects. Each further pass takes four times as many.
 const firstPage = 64 << 10
 
 // Writes calls fn for the writes in the history, the newest first. The newest 32,000 versions that are no heartbeats cost a few rows
-// each, however large the store is. To find older ones, it reads all slots.
+// each, however large the store is. To find older ones, it reads the slots of the prefixes' paths,
+// or all slots if those are many.
 func (n *Snapshot) Writes(ctx context.Context, q WriteQuery, fn func(Logged) error) error {
 	var tags []record.Tag
 	for _, prefix := range q.Prefixes {
@@ -65,19 +69,20 @@ func (n *Snapshot) Writes(ctx context.Context, q WriteQuery, fn func(Logged) err
 		covered := anywhere || slices.ContainsFunc(s.Tags, func(t record.Tag) bool { return slices.Contains(tags, t) })
 		return covered && s.Has() && n.may(s) && rules.Due(s.Version)
 	}
-	enough := func(at record.HLC) bool { return q.Enough != nil && q.Enough(at) }
+	enough := func(soFar Logged) bool { return q.Enough != nil && q.Enough(soFar) }
+	paths := sync.OnceValue(func() map[record.Tag]bool { return n.fewPaths(q.Prefixes) })
 
 	refs, floor := n.s.loop.Newest.Descend()
 	if q.Heartbeats {
 		refs, floor = func(func(newest.Ref) bool) {}, ^record.HLC(0)
 	}
 	for page := firstPage; ; page *= 4 {
-		ended, err := n.eachWrite(ctx, refs, wanted, enough, fn)
-		if err != nil || ended || floor == 0 || q.InMemory || enough(floor) {
+		ended, err := n.eachWrite(ctx, within(paths, refs), wanted, enough, fn)
+		if err != nil || ended || floor == 0 || q.InMemory || enough(Logged{Version: record.Version{HLC: floor}}) {
 			return err
 		}
 		older := newest.Index{Limit: page}
-		err = n.scanSlots(nil, nil, false, func(_ []byte, s *view.Slot) (bool, error) {
+		err = n.scanSlotsOf(paths(), func(_ []byte, s *view.Slot) (bool, error) {
 			if s.Version.HLC <= floor && older.Takes(s.Version) && wanted(s) {
 				older.Add(s)
 			}
@@ -90,8 +95,65 @@ func (n *Snapshot) Writes(ctx context.Context, q WriteQuery, fn func(Logged) err
 	}
 }
 
+const (
+	// maxNamedPaths is the most paths that Writes finds by their names. Each costs a seek, or about as much as 30 slots of a pass over all.
+	maxNamedPaths = 32 << 10
+	// blindLookups is how many versions Writes looks up before it lists those names, which most listings never need.
+	blindLookups = 256
+)
+
+var errManyPaths = errors.New("too many paths to find by their names")
+
+// fewPaths returns the keys of the paths at and below some prefixes, also of the deleted ones. It returns nil if they are many, or unknown.
+func (n *Snapshot) fewPaths(prefixes []string) map[record.Tag]bool {
+	if n.judge || slices.Contains(prefixes, "/") {
+		return nil
+	}
+	keys := map[record.Tag]bool{}
+	for _, prefix := range prefixes {
+		err := n.rows(prefix, func(path string, _ schema.Shown) error {
+			keys[n.s.network.PathKey(path)] = true
+			if len(keys) > maxNamedPaths {
+				return errManyPaths
+			}
+			return nil
+		})
+		if err != nil {
+			return nil // the slots say the same, at a higher cost
+		}
+	}
+	return keys
+}
+
+// within leaves out versions that are not at the paths of fewPaths, to save looking them up.
+func within(paths func() map[record.Tag]bool, refs iter.Seq[newest.Ref]) iter.Seq[newest.Ref] {
+	return func(yield func(newest.Ref) bool) {
+		seen := 0
+		for ref := range refs {
+			seen++
+			elsewhere := seen > blindLookups && paths() != nil && !paths()[ref.Path]
+			if !elsewhere && !yield(ref) {
+				return
+			}
+		}
+	}
+}
+
+// scanSlotsOf calls fn for the slots of some paths, or with nil for all.
+func (n *Snapshot) scanSlotsOf(paths map[record.Tag]bool, fn func(key []byte, s *view.Slot) (more bool, err error)) error {
+	if paths == nil {
+		return n.scanSlots(nil, nil, false, fn)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(paths), func(a, b record.Tag) int { return bytes.Compare(a[:], b[:]) }) {
+		if err := n.scanSlots(key[:], nil, false, fn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // eachWrite joins versions to writes. It reports whether enough has ended it.
-func (n *Snapshot) eachWrite(ctx context.Context, refs iter.Seq[newest.Ref], wanted func(*view.Slot) bool, enough func(record.HLC) bool,
+func (n *Snapshot) eachWrite(ctx context.Context, refs iter.Seq[newest.Ref], wanted func(*view.Slot) bool, enough func(Logged) bool,
 	fn func(Logged) error) (ended bool, _ error) {
 	var w Logged
 	flush := func() error {
@@ -106,17 +168,23 @@ func (n *Snapshot) eachWrite(ctx context.Context, refs iter.Seq[newest.Ref], wan
 			if err := flush(); err != nil {
 				return false, err
 			}
-			if enough(ref.Version.HLC) {
+			w = Logged{Version: record.Version{HLC: ref.Version.HLC, Write: ref.Version.Write}}
+			if enough(w) {
 				return true, nil
 			}
-			w = Logged{Version: record.Version{HLC: ref.Version.HLC, Write: ref.Version.Write}}
 		}
 		s, err := n.readSlot(ref.Path, ref.Version)
-		if err == nil && s != nil && wanted(s) {
-			err = n.addPath(&w, s)
-		}
 		if err != nil {
 			return false, err
+		}
+		if s == nil || !wanted(s) {
+			continue
+		}
+		if err := n.addPath(&w, s); err != nil {
+			return false, err
+		}
+		if enough(w) {
+			return true, nil
 		}
 	}
 	return false, flush()

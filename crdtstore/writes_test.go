@@ -26,7 +26,7 @@ func (nd *node) logged(limit int, prefix string) (writes []string) {
 	nd.t.Helper()
 	snap := nd.snapshot()
 	defer snap.Close()
-	q := WriteQuery{Prefixes: []string{prefix}, Enough: func(record.HLC) bool { return len(writes) == limit }}
+	q := WriteQuery{Prefixes: []string{prefix}, Enough: func(Logged) bool { return len(writes) == limit }}
 	err := snap.Writes(nd.t.Context(), q, func(w Logged) error {
 		var paths []string
 		for _, p := range w.Paths {
@@ -83,6 +83,30 @@ func TestWrites_CostDoesNotGrowWithValuesAndHeartbeats(t *testing.T) {
 	few, _ := cost(1, 0)
 	if running, restarted := cost(10, 100); max(running, restarted) > 2*few {
 		t.Errorf("20 changes cost %d rows beside 10,000 values and heartbeats, %d after a restart, and %d beside 1,000 values", running, restarted, few)
+	}
+}
+
+func TestWrites_OfAQuietPrefixDoNotReadTheOtherValues(t *testing.T) {
+	t.Parallel()
+	_, a, _, _ := three(t, 1)
+	a.loop.Newest.Limit = 1500 // before the first slot
+	a.mustWrite(Op{Path: "/conf/a", Value: []byte("v")}, Op{Path: "/conf/b", Value: []byte("v")})
+	a.mustWrite(Op{Path: "/conf/b", Delete: true})
+	for batch := range 2 {
+		var ops []Op
+		for i := range 1000 {
+			ops = append(ops, Op{Path: fmt.Sprintf("/many/%d/%d", batch, i), Value: []byte("v")})
+		}
+		a.mustWrite(ops...)
+	}
+	a.settle()
+	rows := a.rowsRead(func() {
+		if got := a.logged(20, "/conf"); !slices.Equal(got, []string{"/conf/b", "/conf/a+/conf/b"}) {
+			t.Error(got)
+		}
+	})
+	if rows > 2*blindLookups {
+		t.Errorf("two changes cost %d rows beside 2,000 newer values", rows)
 	}
 }
 

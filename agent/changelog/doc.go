@@ -11,6 +11,6 @@
 // A record is only an index, and its writer can forge it. It can claim only writes with its own signature, and a policy belongs to the
 // first run that has claimed it. No earlier state comes from a record.
 //
-// List reads a few rows for each path that it returns, as long as those are among the newest. With policies, it also reads the
-// records of runs. Find reads the keys of all versions.
+// List reads a few rows for each path that it returns, as long as those are among the newest. If a policy is among its rows, it
+// also reads the records of all runs. Find reads the keys of all versions.
 package changelog

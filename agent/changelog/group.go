@@ -112,13 +112,32 @@ func (l *Log) newGrouper(prefix string, own bool) *grouper {
 // awaits reports whether a change may still get a write of this time.
 func (g *grouper) awaits(at record.HLC) bool { return len(g.claims) > 0 && at >= g.oldest }
 
+func isOwn(p crdtstore.LoggedPath) bool { return p.Own || record.Covers(deployrecord.Root, p.Path) }
+
+// startsRow reports whether the path of a write that was read last is the first to show that the write is a new row, and no part of one
+// that has come. A record is at the end of its write, so it has been read by then. The caller has checked that no run awaits the write.
+func (g *grouper) startsRow(w crdtstore.Logged) bool {
+	shows := func(p crdtstore.LoggedPath) bool {
+		return !isOwn(p) && !p.Renewal && record.Covers(g.prefix, p.Path) && g.Reads(p.Path)
+	}
+	last := len(w.Paths) - 1
+	if last < 0 || !shows(w.Paths[last]) || slices.ContainsFunc(w.Paths[:last], shows) {
+		return false
+	}
+	r := g.runIn(w)
+	if r == nil {
+		return true
+	}
+	hasCome := func(v record.Version) bool { return g.alone[signedBy[record.Version]{w.Author, v}] != nil }
+	return g.runs[signedBy[string]{w.Author, r.path}] == nil && !slices.ContainsFunc(r.writes, hasCome)
+}
+
 func (g *grouper) add(w crdtstore.Logged) error {
 	c := g.changeOf(w)
 	g.authors[w.Version] = w.Author
 	delete(g.claims, signedBy[record.Version]{w.Author, w.Version})
 	c.writes = append(c.writes, w.Version)
 
-	isOwn := func(p crdtstore.LoggedPath) bool { return p.Own || record.Covers(deployrecord.Root, p.Path) }
 	c.own = c.run == nil && !slices.ContainsFunc(w.Paths, func(p crdtstore.LoggedPath) bool { return !isOwn(p) && !p.Renewal })
 	for _, p := range w.Paths {
 		switch {
@@ -219,14 +238,31 @@ func (g *grouper) addUnread(c *Change, u crdtstore.Unread) {
 
 func (g *grouper) listsPolicies() bool { return g.SeesPolicies && g.prefix == "/" }
 
+// listedSince returns a time before which a listing has no row.
+func (g *grouper) listedSince(q Query) time.Time {
+	since := q.Since.Truncate(time.Millisecond)
+	if g.visible < q.Limit {
+		return since
+	}
+	oldest := slices.MinFunc(g.changes, func(a, b *Change) int { return a.time.Compare(b.time) })
+	return slices.MaxFunc([]time.Time{since, oldest.time}, time.Time.Compare)
+}
+
 // findEarlierClaims notes the policies of the runs that are too old for a listing. A policy has the time of its arrival, so on a host
 // that was off or has joined late, it would otherwise be a row of its own, under an ID that other hosts do not list.
-func (g *grouper) findEarlierClaims() error {
+// It reads all records, unless no policy can be in a listing that goes back to a time.
+func (g *grouper) findEarlierClaims(since time.Time) error {
 	texts := g.Store.PolicyTexts()
 	taken := g.takenAt(texts)
 	var hashes [][]byte
 	for _, text := range texts {
-		hashes = append(hashes, hex.AppendEncode(nil, text.Hash[:]))
+		claims := func(c *Change) bool { return c.run != nil && slices.Contains(c.run.policies, text.Hash) }
+		if !taken[text.Hash].Before(since) || slices.ContainsFunc(g.changes, claims) {
+			hashes = append(hashes, hex.AppendEncode(nil, text.Hash[:]))
+		}
+	}
+	if len(hashes) == 0 {
+		return nil
 	}
 	return g.Snapshot.List(deployrecord.Root, true, func(item crdtstore.Item) error {
 		name, isRun := deployrecord.NameOfRun(item.Path)

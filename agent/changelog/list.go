@@ -49,9 +49,14 @@ const maxPaths = 200_000
 func (l *Log) List(ctx context.Context, q Query) (Listing, error) {
 	g := l.newGrouper(q.Prefix, q.Own)
 	isOld := func(t time.Time) bool { return t.Before(q.Since.Truncate(time.Millisecond)) }
-	cut := q.InMemory
-	enough := func(at record.HLC) bool {
-		ends := !g.awaits(at) && (g.visible > q.Limit || g.paths > maxPaths || isOld(at.Time()))
+	cut, more := q.InMemory, false
+	enough := func(next crdtstore.Logged) bool {
+		at := next.Version.HLC
+		if g.awaits(at) {
+			return false
+		}
+		more = g.visible == q.Limit && g.startsRow(next) // that row is not listed, and may have thousands of paths
+		ends := more || g.visible > q.Limit || g.paths > maxPaths || isOld(at.Time())
 		cut = cut || ends
 		return ends
 	}
@@ -62,12 +67,12 @@ func (l *Log) List(ctx context.Context, q Query) (Listing, error) {
 		return Listing{}, err
 	}
 	if cut && g.listsPolicies() {
-		if err := g.findEarlierClaims(); err != nil {
+		if err := g.findEarlierClaims(g.listedSince(q)); err != nil {
 			return Listing{}, err
 		}
 	}
 	all := slices.DeleteFunc(g.finish(), func(c *Change) bool { return isOld(c.time) })
-	out := Listing{Changes: all[:min(len(all), q.Limit)], More: len(all) > q.Limit || g.paths > maxPaths}
+	out := Listing{Changes: all[:min(len(all), q.Limit)], More: more || len(all) > q.Limit || g.paths > maxPaths}
 
 	ends := slices.MaxFunc([]time.Time{g.historyEnds, l.Snapshot.ForgottenUntil()}, time.Time.Compare)
 	beyondLimit := out.More && len(out.Changes) > 0 && ends.Before(out.Changes[len(out.Changes)-1].time)
