@@ -43,7 +43,7 @@ func (l *Log) Find(ctx context.Context, id string) (*Change, error) {
 	switch {
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no change %s that this caller may read", id).
-			WithHint("`syncagent log` lists the changes; an old one may have left the history, and a new one may not have arrived")
+			WithHint("an old one may have left the history, and a new one may not have arrived")
 	case len(found) > 1:
 		return nil, api.Errorf(api.CodeBadRequest, "%s is the beginning of %d IDs", id, len(found)).
 			WithHint("name one of them in full: %s, %s", found[0].id, found[1].id)

@@ -18,6 +18,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
 	"syncagent/cmd/syncagent/internal/valuediff"
+	"syncagent/cmd/syncagent/internal/writer"
 	"syncagent/internal/filemode"
 	"syncagent/internal/record"
 )
@@ -88,11 +89,16 @@ type policyChange struct {
 }
 
 func readChange(ctx context.Context, env *cli.Env, id string, results bool) (*change, error) {
+	quotedAgent := writer.SessionOf(env, nil).Flags.Agent
 	if !api.IsChangeID(strings.ToLower(id)) {
 		return nil, cli.Usagef("%.80q is not the ID of a change", id).
-			WithHint("`syncagent log` lists the IDs, which have %d hex digits or more; a prefix begins with /", api.ShortID)
+			WithHint("`syncagent log%s` lists the IDs, which have %d hex digits or more; a prefix begins with /", quotedAgent, api.ShortID)
 	}
 	answer, err := askChanges(ctx, env, &apiv1.ChangesRequest{Id: strings.ToLower(id), Results: results})
+	if api.CodeOf(err) == api.CodeNotFound {
+		e := api.ErrorOf(err)
+		return nil, e.WithHint("`syncagent log%s` lists the changes; %s", quotedAgent, e.Hint)
+	}
 	if err != nil {
 		return nil, err
 	}

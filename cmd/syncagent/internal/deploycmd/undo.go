@@ -59,7 +59,8 @@ type undo struct {
 	options     undoOptions
 	env         *cli.Env
 	once        *cli.Env // for the policy and the services, whose guards run before the question and again when they are signed
-	quotedFlags string   // lead a suggested write to the same fleet
+	quotedAgent string   // flags that lead a suggested command to the same fleet
+	quotedFlags string   // the same for a write, with its key
 	change      *change
 	later       *later
 
@@ -90,7 +91,8 @@ func runUndo(ctx context.Context, env *cli.Env, args []string, o undoOptions) er
 		return err
 	}
 	w.DryRun = o.DryRun
-	u := &undo{options: o, env: env, quotedFlags: o.write.QuotedKeyFlag() + writer.SessionOf(env, nil).Flags.Agent}
+	u := &undo{options: o, env: env, quotedAgent: writer.SessionOf(env, nil).Flags.Agent}
+	u.quotedFlags = o.write.QuotedKeyFlag() + u.quotedAgent
 	u.once = env.Aside(withoutRepeats{env.Stderr, map[string]bool{}})
 	u.values = undoValues{writer: w, sides: w.NewSides(o.modes)}
 	if err := u.check(ctx, args[0]); err != nil {
@@ -122,7 +124,7 @@ func runUndo(ctx context.Context, env *cli.Env, args []string, o undoOptions) er
 		return u.failure(ctx, err)
 	}
 	if u.differs() {
-		u.printResult(u.change.shortID() + " is undone; to take that back: syncagent undo " + api.ChangeID(u.recorder.id()))
+		u.printResult(u.change.shortID() + " is undone; to take that back: syncagent undo " + api.ChangeID(u.recorder.id()) + u.quotedFlags)
 	} else {
 		u.printResult("nothing to do: all is as it was before " + u.change.shortID())
 	}

@@ -67,7 +67,7 @@ func (u *undo) checkWhole() error {
 	c, id := u.change, u.change.shortID()
 	gone := func(what string) error {
 		return api.Errorf(api.CodePrecondition, "cannot undo %s: %s", id, what).
-			WithHint("%s", joinHints("another host may still have it (store.history), or a backup; `syncagent log "+shell.Quote(id)+"` shows the rest", u.byHand()))
+			WithHint("%s", joinHints("another host may still have it (store.history), or a backup; `syncagent log "+shell.Quote(id)+u.quotedAgent+"` shows the rest", u.byHand()))
 	}
 	switch p := c.policy; {
 	case c.GetOwn():
@@ -81,7 +81,7 @@ func (u *undo) checkWhole() error {
 	case c.services != nil && c.services.gone:
 		return gone("the history no longer has the services file before it")
 	case p != nil && p.after != nil && p.after.Serial == 1:
-		return api.Errorf(api.CodePrecondition, "%s is the first policy, so there is none to go back to", id).WithHint("`syncagent acl edit` changes it")
+		return api.Errorf(api.CodePrecondition, "%s is the first policy, so there is none to go back to", id).WithHint("`syncagent acl edit%s` changes it", u.quotedAgent)
 	case p != nil && (p.before == nil || p.after == nil):
 		return api.Errorf(api.CodePrecondition, "cannot undo %s: this agent no longer has the policy before it", id).WithHint("%s", u.byHand())
 	case p != nil:
@@ -126,13 +126,13 @@ func (u *undo) byHand() string {
 		}
 	}
 	if len(values) > maxCommands {
-		commands = append(commands, "and so on, for the paths of `syncagent log "+shell.Quote(c.shortID())+"`")
+		commands = append(commands, "and so on, for the paths of `syncagent log "+shell.Quote(c.shortID())+u.quotedAgent+"`")
 	}
 	if c.services != nil {
-		commands = append(commands, "syncagent services edit")
+		commands = append(commands, "syncagent services edit"+u.quotedAgent)
 	}
 	if c.policy != nil {
-		commands = append(commands, "syncagent acl edit")
+		commands = append(commands, "syncagent acl edit"+u.quotedAgent)
 	}
 	return "to take back single parts by hand:\n  " + strings.Join(commands, "\n  ")
 }
@@ -195,7 +195,7 @@ func (u *undo) planTexts(ctx context.Context, inForce *[32]byte) (err error) {
 		return api.Errorf(api.CodePrecondition, "later changes depend on %s: %w", u.change.shortID(), err).WithHint("%s", u.byHand())
 	case err == nil && u.policy != nil && u.servicesDiffer() && len(u.services.missingRules()) > 0:
 		return api.Errorf(api.CodePrecondition, "%s", cli.Listed("the earlier services need rules that the policy lacks", u.services.missingRules())).
-			WithHint("add them with `syncagent acl edit`")
+			WithHint("add them with `syncagent acl edit%s`", u.quotedAgent)
 	}
 	return err
 }

@@ -21,6 +21,7 @@ import (
 type expected struct {
 	lines   batch.Spool     // "VERSION PATH"; the paths of one write follow each other
 	writes  map[string]bool // the versions of this command's writes, without an index
+	hasPuts bool            // those writes do more than delete
 	deletes int             // so many of the last lines are deletes that were there already
 }
 
@@ -40,6 +41,7 @@ func (e *expected) addWrite(version string, ops []*apiv1.Op) {
 	}
 	e.writes[version] = true
 	for i, op := range ops {
+		e.hasPuts = e.hasPuts || op.GetPut() != nil
 		e.lines.Add(versionOf(version, i) + " " + pathOf(op))
 	}
 }

@@ -38,17 +38,37 @@ func (w *Writer) undoHint(ctx context.Context, own bool) string {
 	for _, write := range writes {
 		ids = append(ids, idOf(write))
 	}
-	quotedFlags, hint := w.flags().Agent+w.keyFlag, ""
+	quotedAgent := w.flags().Agent
+	quotedFlags, hint := quotedAgent+w.keyFlag, ""
 	for _, id := range ids[:min(len(ids), maxUndos)] {
-		hint += undoLine(id, quotedFlags)
+		if w.own.hasPuts || !w.deletesOnlyRegistrations(short, id) {
+			hint += undoLine(id, quotedFlags)
+		}
 	}
 	for _, c := range w.refusedToo(short, ids) {
 		hint += "the cause may be a change by " + api.ChangeAuthor(c) + ", which is refused too: syncagent undo " + shell.Quote(api.ChangeID(c.GetId())) + quotedFlags + "\n"
 	}
 	if len(ids) == 0 || len(ids) > maxUndos {
-		hint += "`syncagent log` lists the changes, and `syncagent undo ID` takes one back\n"
+		hint += "`syncagent log" + quotedAgent + "` lists the changes, and `syncagent undo ID" + quotedFlags + "` takes one back\n"
 	}
 	return hint
+}
+
+// deletesOnlyRegistrations reports whether a change is known to have deleted nothing but registrations and locks. Undo refuses such a
+// change, because only their hosts write them.
+func (w *Writer) deletesOnlyRegistrations(ctx context.Context, id string) bool {
+	var own, others int
+	err := cli.Receive(ctx, w.env, w.env.Agent().Changes.Log, &apiv1.ChangesRequest{Id: id}, func(r *apiv1.ChangesResponse) error {
+		for _, p := range r.GetPaths() {
+			if p.GetBeforeIsOwn() && p.GetAfter().GetDeleted() {
+				own++
+			} else {
+				others++
+			}
+		}
+		return nil
+	})
+	return err == nil && own > 0 && others == 0
 }
 
 // refusedToo returns the changes before these that the same hosts refuse. A mirror tests its files together, so one bad value holds up
