@@ -50,14 +50,16 @@ func (c *commands) describe(next proposal) *check.Change {
 	view := c.liveView()
 	view.Gone = append(plan.Paths(next.plan.Removals()), next.goneDirs...)
 	view.Put = map[string]string{}
+	var pending []string
 	for _, f := range next.files {
+		pending = append(pending, f.item.Path)
 		if f.temp != "" {
 			dir := strings.TrimPrefix(layout.Parent(f.temp)+"/", layout.NextDir+"/")
 			view.Put[f.item.Path] = dir + c.nameOnDisk(layout.Name(f.temp))
 		}
 	}
 	return &check.Change{
-		View: view, EmptyDirs: next.emptyDirs, Files: c.j.FileCount() + len(next.files),
+		View: view, Pending: pending, EmptyDirs: next.emptyDirs, Files: c.j.FileCount() + len(next.files),
 		Unchanged: func() []string {
 			stay := layout.NewSet(filesOf(c.j)...)
 			for _, i := range slices.Concat(next.plan.Removals(), next.plan.Forget) {

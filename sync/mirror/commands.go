@@ -99,6 +99,7 @@ type commands struct {
 	board       *board
 	settings    *settingsTrial
 	journalPath string
+	spare       *check.Spare // nil: the session ends after one pass
 	*commandLog
 }
 
@@ -109,7 +110,7 @@ func runCommand(ctx context.Context, c trigger.Command, stdin []byte, env []stri
 // job returns a command that judges a change of relative paths.
 func (c *commands) job(args, paths []string) check.Job {
 	j := check.Job{Command: trigger.Command{Args: args, Timeout: c.o.Timeout}, Prefix: c.o.Prefix, Dir: c.o.Dir, Runner: c.run, Work: c.work}
-	j.Journal, j.Command.Defaults = c.journalPath, c.o.Variables
+	j.Journal, j.Spare, j.Command.Defaults = c.journalPath, c.spare, c.o.Variables
 	for _, path := range paths {
 		j.Paths = append(j.Paths, c.o.absolute(path))
 	}

@@ -105,6 +105,8 @@ func (m *Mirror) Copies(wanted, above func(path string) bool) (erasure.Copies, e
 		_, gone := disk.Lstat(dir)
 		s.addLeftoverIf(gone == nil && !s.inStep, dir)
 	}
+	spare, stray := m.spare.Stray()
+	s.addLeftoverIf(stray, spare)
 	if err := errors.Join(s.inRoot(disk), s.inState(statedir.Of(disk, m.journalPath))); err != nil {
 		return erasure.Copies{}, fmt.Errorf("look for copies of %s: %w", m.o.title(), err)
 	}

@@ -70,6 +70,7 @@
 //	displaced  files of others that a rollout replaces
 //	dirwatch   reports local changes
 //	sandbox    shows a check the new files under their real names
+//	launcher   the process that makes those mounts
 //	check      runs checks and probes, copies the files for $SYNCAGENT_STAGED, and says whether a check could see the change
 //
 // settings.go and savepoint*.go try new settings and take them back. snapshot.go describes a mirror to its callers, waves.go takes

@@ -14,6 +14,7 @@ import (
 	"syncagent/internal/holdup"
 	"syncagent/internal/sys/pause"
 	"syncagent/internal/sys/stall"
+	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/fsys"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/plan"
@@ -66,6 +67,7 @@ type Mirror struct {
 	lock      *locker // nil: commands wait for no restart lock
 	releases  releases
 	staging   staging
+	spare     *check.Spare
 	postponed postponement
 	wake      chan struct{}                // receives after Confirm, Decide, Reset and RetryNow
 	work      stall.Timer                  // runs while Run does, except while it waits for something to do
@@ -186,6 +188,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 			}
 		}
 	}
+	check.RemoveScratches(m.journalPath) // a crash may have left a copy of the files, and a session may have to wait for the agent
 	done := m.o.ran(j)
 	m.hadRoot = false
 	m.outage = m.newOutage(j)

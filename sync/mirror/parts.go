@@ -87,6 +87,10 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{journalPath: m.journalPath, site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
+	if use == forRun {
+		s.commands.spare = m.spare
+		j.BeforeChange(m.spare.Forget)
+	}
 	s.backlog = &backlog{site: at, arrivals: s.arrivals, wake: m.wake}
 	s.lockCheck = &lockCheck{site: at, commands: s.commands}
 	s.loader = &loader{site: at, commands: s.commands, backlog: s.backlog, lockCheck: s.lockCheck}

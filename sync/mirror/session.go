@@ -184,6 +184,7 @@ func (m *Mirror) close(s *session) error {
 	if s.rootless {
 		return nil
 	}
+	m.spare.Drop()
 	s.placer.staging.clear()
 	s.dir.closeDirs()
 	s.dir.closeLive()

@@ -42,6 +42,7 @@ type Job struct {
 	Prefix, Dir string   // of the mirror
 	Paths       []string // that change, as the store names them
 	Journal     string   // the path of the mirror's, which names its scratch directory
+	Spare       *Spare   // of the mirror; may be nil
 	Runner      Runner
 	Work        *stall.Timer // of the mirror; may be nil
 }
@@ -72,8 +73,8 @@ func (j *Job) Run(ctx context.Context) trigger.Result {
 // InPlace runs a check on the live files. The view drops what it writes there. It runs without one where none can be made.
 func (j *Job) InPlace(ctx context.Context, view sandbox.Spec) trigger.Result {
 	files := filepath.Join(view.Dir, view.Live)
-	s, err := makeScratch(j.Journal)
-	defer RemoveScratches(j.Journal)
+	s, err := j.makeScratch()
+	defer s.remove()
 	if err != nil {
 		return j.On(ctx, files)
 	}
@@ -84,23 +85,26 @@ func (j *Job) InPlace(ctx context.Context, view sandbox.Spec) trigger.Result {
 // AtRest is InPlace with a copy of the mirrored files as $SYNCAGENT_STAGED, as for a change: the directory may have those of other tools.
 // Without room for the copy it is InPlace, since a full disk must not keep an application from loading files that it has already.
 func (j *Job) AtRest(ctx context.Context, c *Change) trigger.Result {
-	s, err := makeScratch(j.Journal)
-	defer RemoveScratches(j.Journal)
+	s, err := j.makeScratch()
+	defer s.remove()
 	if err != nil {
 		return j.InPlace(ctx, c.View)
 	}
 	c.View.Memory = s.memory()
-	if !c.isSmall() && s.noticesUse() && !slices.ContainsFunc(j.Command.Texts(maxScript), namesStaged) {
+	if !j.copiesCheaply(c) && s.noticesUse() && !slices.ContainsFunc(j.Command.Texts(maxScript), namesStaged) {
 		r := j.besideLive(ctx, c.View, s.staged())
 		if !s.wasUsed() { // else the run is void: the check has found no files
 			return r
 		}
 	}
-	if s.fill(c, j.Work) != nil {
+	if s.fill(c) != nil {
 		return j.InPlace(ctx, c.View)
 	}
 	return j.besideLive(ctx, c.View, s.staged())
 }
+
+// copiesCheaply reports whether the copy costs so little that a check gets it even if it may never look there.
+func (j *Job) copiesCheaply(c *Change) bool { return c.isSmall() || j.Spare.hasCopy() }
 
 // besideLive is InPlace with any directory as $SYNCAGENT_STAGED. It leaves the change out of the view.
 func (j *Job) besideLive(ctx context.Context, view sandbox.Spec, staged string) trigger.Result {
@@ -131,15 +135,15 @@ type Outcome struct {
 // Staged runs a check for a change. The check sees the new files under their real names, unless it compares them with the old ones.
 // Where they cannot be shown, only a check runs that names $SYNCAGENT_STAGED. Errors include ErrNoRoom.
 func (j *Job) Staged(ctx context.Context, c *Change) (Outcome, error) {
-	s, err := makeScratch(j.Journal)
-	defer RemoveScratches(j.Journal)
+	s, err := j.makeScratch()
+	defer s.remove()
 	if err != nil {
 		return Outcome{}, err
 	}
 	c.View.Memory = s.memory()
 	texts := j.Command.Texts(maxScript)
 	names := slices.ContainsFunc(texts, namesStaged)
-	filled := c.isSmall() && s.fill(c, j.Work) == nil // the error counts only if the check needs the copy
+	filled := j.copiesCheaply(c) && s.fill(c) == nil // the error counts only if the check needs the copy
 	if !filled && !names && s.noticesUse() {
 		r, noView := j.inIntactView(ctx, c.View, s.staged())
 		if !s.wasUsed() { // else the run is void, even a pass: the check has found no files
@@ -147,7 +151,7 @@ func (j *Job) Staged(ctx context.Context, c *Change) (Outcome, error) {
 		}
 	}
 	if !filled {
-		if err := s.fill(c, j.Work); err != nil {
+		if err := s.fill(c); err != nil {
 			return Outcome{}, err
 		}
 	}

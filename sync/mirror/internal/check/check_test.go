@@ -75,7 +75,7 @@ func TestMountsOfALargeChangeDoNotUseUpTheTimeout(t *testing.T) {
 			got = c.Timeout
 			return trigger.Result{}
 		}
-		view := sandbox.Spec{Put: map[string]string{}}
+		view := sandbox.Spec{Dir: t.TempDir(), Put: map[string]string{}}
 		for n := range files {
 			view.Put[strconv.Itoa(n)] = ""
 		}

@@ -31,6 +31,9 @@ func watchDirs(root string, dirs layout.Set, mask uint32) dirEvents {
 	return w
 }
 
+// watches reports whether the kernel has accepted a number of directories.
+func (w dirEvents) watches(dirs int) bool { return len(w.dirs) == dirs }
+
 func (w dirEvents) close() {
 	if w.dirs != nil {
 		go func() { _ = unix.Close(w.fd) }() // the kernel takes milliseconds, for which no change should wait

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"syncagent/internal/sys/stall"
 )
 
 // A check needs a directory outside the mirror's, where no application looks. Its path must work for other users and for daemons,
@@ -32,39 +34,66 @@ func scratchesOf(journalPath string) (shared, private, large string) {
 	return fmt.Sprintf("%s/syncagent-check-%x", sharedMemory, sum[:12]), journalPath + ".staged", journalPath + ".staged.copy"
 }
 
-// RemoveScratches removes the directories that the checks of a mirror have used.
+// spareOf returns the directory in which a mirror keeps its Spare.
+func spareOf(journalPath string) string {
+	shared, _, _ := scratchesOf(journalPath)
+	return shared + ".spare"
+}
+
+// RemoveScratches removes all directories that the checks of a mirror have used.
 func RemoveScratches(journalPath string) {
+	removeScratch(journalPath)
+	_ = os.RemoveAll(spareOf(journalPath)) // Spare.Stray reports it
+}
+
+// removeScratch removes the directories of one check.
+func removeScratch(journalPath string) {
 	shared, private, large := scratchesOf(journalPath)
 	for _, dir := range []string{shared, private, large} {
 		_ = os.RemoveAll(dir) // the next check tries again
 	}
 }
 
-// Copies returns where the checks of a mirror may have a copy of its files.
+// Copies returns where a check of a mirror may have a copy of its files.
 func Copies(journalPath string) []string {
 	shared, private, large := scratchesOf(journalPath)
-	return []string{scratch{dir: shared}.small(), scratch{dir: private}.small(), large}
+	return []string{shared + smallCopy, private + smallCopy, large}
 }
+
+const smallCopy = "/copy"
 
 // scratch is the directory of one check.
 type scratch struct {
-	dir   string
-	large string // for a copy that does not fit into dir; it does not exist yet
+	journal string
+	dir     string
+	large   string // for a copy that does not fit into dir; it does not exist yet
+	work    *stall.Timer
+	spare   *Spare // nil: no copy is kept
+	lent    *loan  // nil: there is no copy that may be kept
 }
 
-// makeScratch never takes over a directory, which another user could have made.
-func makeScratch(journalPath string) (scratch, error) {
-	RemoveScratches(journalPath)
-	shared, private, large := scratchesOf(journalPath)
-	s := scratch{dir: shared, large: large}
+// makeScratch never takes over a directory, which another user could have made. The caller removes the result, even after an error.
+func (j *Job) makeScratch() (*scratch, error) {
+	removeScratch(j.Journal)
+	shared, private, large := scratchesOf(j.Journal)
+	s := &scratch{journal: j.Journal, dir: shared, large: large, work: j.Work, spare: j.Spare}
 	if s.make() == nil {
 		return s, nil
 	}
-	s.dir = private
+	s.dir, s.spare = private, nil
 	return s, asNoRoom(s.make())
 }
 
-func (s scratch) make() error {
+// remove removes the directory, but first offers the spare a copy that the next check is likely to get, too.
+func (s *scratch) remove() {
+	if s.lent != nil && (s.lent.change.isSmall() || s.wasUsed() || !s.noticesUse()) {
+		s.spare.takeBack(s.lent)
+	}
+	s.lent.close()
+	removeScratch(s.journal)
+}
+
+func (s *scratch) make() error {
 	if err := makeDir(s.dir, 0o711); err != nil {
 		return err
 	}
@@ -86,13 +115,13 @@ func asNoRoom(err error) error {
 	return err
 }
 
-func (s scratch) memory() string { return s.dir + "/memory" }
-func (s scratch) small() string  { return s.dir + "/copy" }
-func (s scratch) link() string   { return s.dir + "/via" }
-func (s scratch) staged() string { return s.link() + "/files" }
+func (s *scratch) memory() string { return s.dir + "/memory" }
+func (s *scratch) small() string  { return s.dir + smallCopy }
+func (s *scratch) link() string   { return s.dir + "/via" }
+func (s *scratch) staged() string { return s.link() + "/" + copyName }
 
 // lead makes staged lead to the subdirectory "files" of a directory, and forgets its uses.
-func (s scratch) lead(to string) error {
+func (s *scratch) lead(to string) error {
 	_ = os.Remove(s.link()) // or Symlink fails
 	if err := os.Symlink(to, s.link()); err != nil {
 		return err
@@ -101,13 +130,13 @@ func (s scratch) lead(to string) error {
 }
 
 // wasUsed reports whether any process has looked at staged. It misses one that has the link on a read-only mount.
-func (s scratch) wasUsed() bool {
+func (s *scratch) wasUsed() bool {
 	var link unix.Stat_t
 	return unix.Lstat(s.link(), &link) == nil && link.Atim != link.Mtim
 }
 
 // noticesUse reports whether wasUsed can tell.
-func (s scratch) noticesUse() bool {
+func (s *scratch) noticesUse() bool {
 	var mount unix.Statfs_t
 	return unix.Statfs(s.dir, &mount) == nil && mount.Flags&unix.ST_NOATIME == 0
 }

@@ -30,6 +30,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,7 +69,8 @@ type Journal struct {
 	pending bool  // the last line may not be synced
 	unnamed bool  // the file lacks Summary.ID: the next line gets it
 	state   *state
-	renewed layout.Set // see Renew
+	renewed layout.Set        // see Renew
+	warn    func(path string) // see BeforeChange; may be nil
 }
 
 // Open reads the journal at path, or begins an empty one. fsys.ErrBusy: another process has it.
@@ -269,7 +271,30 @@ func (j *Journal) writeLine(n Record, durable bool) error {
 	return nil
 }
 
+// BeforeChange sets a function that gets the path of each file that a record replaces or removes, before the journal has that record.
+// The function must not use the journal.
+func (j *Journal) BeforeChange(warn func(path string)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.warn = warn
+}
+
+func (j *Journal) warnOf(n Record) {
+	if j.warn == nil {
+		return
+	}
+	for _, f := range slices.Concat(j.state.Staged, n.Staged, n.Base) {
+		j.warn(f.Path)
+	}
+	if n.Done != nil {
+		for _, g := range n.Done.Gone {
+			j.warn(g.Path)
+		}
+	}
+}
+
 func (j *Journal) appendLocked(n Record, durable bool) error {
+	j.warnOf(n)
 	if j.file == nil {
 		return j.state.apply(n)
 	}
