@@ -77,7 +77,8 @@ func (w *Writer) needsNoOther(ctx context.Context, question *apiv1.WaitRequest, 
 		return err
 	}
 	return api.Errorf(api.CodeReplicas, "%s, but no other host was reached; not connected: %s", known, cli.Some(r.GetLacking())).
-		WithHint("`syncagent hosts --connections` shows the connections. To accept the word of this host alone, use --for stored")
+		WithHint("`syncagent hosts --connections` shows the connections\n" +
+			"repeat the command later; or to accept the word of this host alone, name it in --wait, or use --for stored")
 }
 
 // warnUnreached says that --wait connected has succeeded on this host alone, if there are other readers.
