@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"io"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/convert"
@@ -12,8 +13,8 @@ import (
 
 // Differ shows changes as diffs, without the lines of a value that is secret or has a private mode.
 type Differ interface {
-	// Put reports whether the put changes anything. With a nil mode, the path keeps its own.
-	Put(ctx context.Context, path string, content io.Reader, mode *uint32, secret bool) (bool, error)
+	// Put reports whether the put changes anything. With a nil mode, the path keeps its own. A zero time never expires.
+	Put(ctx context.Context, path string, content io.Reader, mode *uint32, expires time.Time, secret bool) (bool, error)
 	Delete(ctx context.Context, path string, secret bool) error
 }
 
@@ -25,5 +26,5 @@ func (i *Importer) diffPut(ctx context.Context, put *apiv1.PutRequest, v *conver
 	if i.stream {
 		content = i.unwritten.keeping(put.GetPath(), content)
 	}
-	return i.Differ.Put(ctx, put.GetPath(), content, modeOf(put), v.Secret || isHidden(v))
+	return i.Differ.Put(ctx, put.GetPath(), content, modeOf(put), v.Expires, v.Secret || isHidden(v))
 }

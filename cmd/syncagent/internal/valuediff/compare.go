@@ -31,6 +31,8 @@ type Side struct {
 	Expires bool
 	Secret  bool // private, whatever the mode
 
+	movesExpiry bool // it is a write that would set another time. Between two stored versions, a renewal is no difference
+
 	exists bool
 	text   []byte // cut off after MaxText+1 bytes
 	sum    [sha256.Size]byte
@@ -79,7 +81,7 @@ type Difference struct {
 	Change  string `json:"change"`             // added, changed or deleted
 	OldMode string `json:"old_mode,omitempty"` // set if a path that stays gets another mode
 	NewMode string `json:"new_mode,omitempty"` // set then too, and for an added path with a mode
-	Expiry  string `json:"expiry,omitempty"`   // added or removed
+	Expiry  string `json:"expiry,omitempty"`   // added, changed or removed
 	Hidden  Reason `json:"hidden,omitempty"`   // set: the contents differ, and Diff is empty
 	Diff    string `json:"diff,omitempty"`
 
@@ -102,11 +104,13 @@ func Compare(path string, before, after Side, reveal bool) *Difference {
 		if before.Mode != after.Mode {
 			d.OldMode, d.NewMode = batch.ModeText(before.Mode), batch.ModeText(after.Mode)
 		}
-		if after.Expires && !before.Expires {
+		switch {
+		case after.Expires && !before.Expires:
 			d.Expiry = "added"
-		}
-		if before.Expires && !after.Expires {
+		case before.Expires && !after.Expires:
 			d.Expiry = "removed"
+		case after.Expires && after.movesExpiry:
+			d.Expiry = "changed"
 		}
 	}
 	switch {

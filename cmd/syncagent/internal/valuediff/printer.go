@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -87,13 +88,18 @@ func (p Printer) Stored(ctx context.Context, e *apiv1.Entry) (s Side, err error)
 type Put struct {
 	Path    string
 	Content io.Reader
-	Mode    *uint32 // nil: the path keeps its mode
+	Mode    *uint32   // nil: the path keeps its mode
+	Expires time.Time // zero: never
 	Secret  bool
 }
 
 // Put prints what a put would change, and reports whether that is anything. It fails if this host cannot tell what the path holds.
 func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
-	before, err := p.newest(ctx, put.Path)
+	stored, err := p.env.Newest(ctx, put.Path)
+	if err != nil {
+		return false, err
+	}
+	before, err := p.Stored(ctx, stored)
 	if err != nil {
 		return false, err
 	}
@@ -101,6 +107,8 @@ func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	after.Expires = !put.Expires.IsZero()
+	after.movesExpiry = put.Expires.UnixMilli() != stored.GetExpires().AsTime().UnixMilli()
 	after.Secret = put.Secret || (put.Mode == nil && !before.exists && filemode.HasKey(after.text)) // a new key becomes private
 	switch {
 	case put.Mode != nil:
@@ -118,19 +126,15 @@ func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
 
 // Delete prints what a delete would change.
 func (p Printer) Delete(ctx context.Context, path string) error {
-	before, err := p.newest(ctx, path)
+	stored, err := p.env.Newest(ctx, path)
+	if err != nil {
+		return err
+	}
+	before, err := p.Stored(ctx, stored)
 	if err == nil {
 		p.Print(path, before, Side{})
 	}
 	return err
-}
-
-func (p Printer) newest(ctx context.Context, path string) (Side, error) {
-	e, err := p.env.Newest(ctx, path)
-	if err != nil {
-		return Side{}, err
-	}
-	return p.Stored(ctx, e)
 }
 
 // Differ returns the importer.Differ that prints with these options, or nil without --diff.
@@ -149,8 +153,8 @@ func DifferTo(env *cli.Env, show func(*Difference)) importer.Differ {
 
 type differ struct{ printer Printer }
 
-func (d differ) Put(ctx context.Context, path string, content io.Reader, mode *uint32, secret bool) (bool, error) {
-	return d.printer.Put(ctx, Put{Path: path, Content: content, Mode: mode, Secret: secret})
+func (d differ) Put(ctx context.Context, path string, content io.Reader, mode *uint32, expires time.Time, secret bool) (bool, error) {
+	return d.printer.Put(ctx, Put{Path: path, Content: content, Mode: mode, Expires: expires, Secret: secret})
 }
 
 func (d differ) Delete(ctx context.Context, path string, secret bool) error {
