@@ -140,7 +140,8 @@ func (c *comparison) leftError(ctx context.Context, env *cli.Env) error {
 		hint += "\nhosts lose deleted files at once; to rename files in one write, keep both names in `include` for one commit"
 	}
 	if relation := r.relation(); r.latest.File != r.path || relation == deployrecord.Unknown || relation == deployrecord.Beside {
-		hint += fmt.Sprintf("\nif they belong to another repository or deploy file with the name %s, set another `name` in this one", r.name)
+		// This comes first, because the deletes would take the files of the other deploy from its hosts.
+		hint = fmt.Sprintf("if they belong to another repository or deploy file with the name %s, set another `name` in this one\notherwise %s", r.name, hint)
 	}
 	count := api.Counted(len(r.left.paths), "value")
 	return api.Errorf(api.CodePrecondition, "the deploy file no longer selects %s that it has deployed: %s", count, cli.Some(r.left.paths)).WithHint("%s", hint)
