@@ -66,6 +66,7 @@ func (w wholeHost) ours(dir string, n sizes, r results) error {
 	}
 	rendered := func(value string) { w.awaitAll(m.file("srv"), value) }
 	rendered("first")
+	m.must("services", "enable", "--wait") // the trial of the file goes on after the last service has started
 	measureIdle(r, w.name, m.pids("syncagent"), n)
 	r[w.name+" service memory"] = privateMemory(m.pids("syncagent-render@")) / float64(w.templates)
 	w.putAll(put, "second") // a service that has died would cost nothing
