@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"syncagent/internal/holdup"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/layout"
 )
 
@@ -16,6 +17,7 @@ type board struct {
 	log     *slog.Logger
 	filled  atomic.Bool  // a first change is live, although it may be on trial
 	probing atomic.Int32 // above 0: Options.Probe judges a change
+	posted  pause.Signal // see Mirror.Posted
 
 	mu        sync.Mutex
 	status    Status
@@ -34,7 +36,7 @@ func newBoard(o *Options) *board {
 	if o.Mode != ModePush && !o.renders() {
 		status.FileMode = uint16(o.FileMode)
 	}
-	return &board{log: o.Log, status: status, confirmed: layout.Set{}, renewed: map[string]bool{}}
+	return &board{log: o.Log, posted: pause.NewSignal(), status: status, confirmed: layout.Set{}, renewed: map[string]bool{}}
 }
 
 // get returns a copy of the status.
@@ -64,6 +66,7 @@ func (b *board) set(change func(*Status)) {
 	defer b.mu.Unlock()
 	was := b.status.State
 	change(&b.status)
+	b.posted.Notify()
 	if is := b.status.State; is != was && is != StateSyncing && was != StateSyncing {
 		b.log.Debug("mirror state", "dir", b.status.Dir, "was", string(was), "is", string(is))
 	}
@@ -99,6 +102,7 @@ func (b *board) isFilled() bool { return b.filled.Load() }
 // beginProbe has the status say that the probe runs, until end is called. Calls may be nested.
 func (b *board) beginProbe() (end func()) {
 	b.probing.Add(1)
+	b.posted.Notify()
 	return func() { b.probing.Add(-1) }
 }
 

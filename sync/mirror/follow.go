@@ -15,7 +15,8 @@ import (
 const (
 	// watchWait is how long a pass waits for the watch if the source does not have all any more that it has shown.
 	watchWait = 200 * time.Millisecond
-	// rootCheckEvery is how often a mirror looks whether its directory was replaced, which no watch of it reports.
+	// rootCheckEvery is how often a mirror looks whether its directory was replaced, and for all else that has no event. While it
+	// is idle, it looks once in pause.IdleBeat; see isIdle.
 	rootCheckEvery = 2 * time.Second
 	// fillAgain is how often a mirror whose first fill is held asks again what the others run.
 	fillAgain = 5 * time.Second
@@ -128,9 +129,10 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 	if s.stepper.Standing().FillHeld != "" {
 		recheck.Reset(jitter(min(s.o.Recheck, fillAgain)))
 	}
-	s.watchLocal()
+	touched := s.watchLocal()
 	defer s.local.Close()
 	var retry retries
+	checkEvery := rootCheckEvery
 	began := time.Now()
 	s.generations.unshareLater() // the last session may not have finished that
 	for waits := 0; ; {
@@ -192,9 +194,12 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		keptExpired := s.keptExpiry(planned)
 		look := s.delayer.nextLook()
 		s.lock.endWork()
+		if !s.isQuiet() {
+			checkEvery = rootCheckEvery
+		}
 	wait:
 		s.conflicts.collect(ctx)
-		s.work.Allow(rootCheckEvery) // the check of the root ends the wait by then
+		s.work.Allow(rootCheckEvery) // also for the longer wait of an idle mirror, so that a mount that hangs is noticed no later
 		select {
 		case <-expired:
 		case <-keptExpired:
@@ -212,11 +217,21 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		case <-s.lockCheck.triggerWaits():
 			s.lockCheck.clearTriggers(ctx)
 			goto wait
-		case <-pause.Beat(rootCheckEvery):
+		case <-touched:
+			checkEvery = rootCheckEvery
+			goto wait
+		case <-pause.Beat(checkEvery):
+			wasIdle := checkEvery == pause.IdleBeat
+			checkEvery = rootCheckEvery
+			if s.isIdle() && (wasIdle || s.local.WatchRoot()) { // before the check, so that no change lies between them
+				checkEvery = pause.IdleBeat
+			}
 			if err := s.checkExpiries(began); err != nil {
 				return synced, err
 			}
-			s.root.note()
+			if !wasIdle { // else a change of its settings would have touched it
+				s.root.note()
+			}
 			rootIsFine := s.dir.root.Check() == nil // else the next pass meets the error
 			if rootIsFine && !s.openFilesChanged() && !s.markFreed() {
 				goto wait
@@ -276,6 +291,17 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 			retry.startOver()
 		}
 	}
+}
+
+// isQuiet reports whether no file waits for another program, which no event would announce.
+func (s *session) isQuiet() bool {
+	hasOpenFiles := !s.settler.rests.IsZero() || (s.openFiles != nil && len(s.openFiles.held) > 0) || (s.writers != nil && len(s.writers.files) > 0)
+	return !hasOpenFiles && len(s.todo.found().taken) == 0
+}
+
+// isIdle reports whether the routine check has nothing to find within a pause.IdleBeat, unless the root is touched.
+func (s *session) isIdle() bool {
+	return s.isQuiet() && len(s.outage.expired(time.Now().Add(pause.IdleBeat))) == 0
 }
 
 // openFilesChanged reports whether a pass has to look at open files. No event says that one has rested, or that an old one is closed.

@@ -6,19 +6,27 @@ import (
 	"strings"
 
 	"syncagent/internal/filter"
+	"syncagent/internal/sys/pause"
 	"syncagent/sync/mirror/internal/dirwatch"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/tree"
 )
 
-// watchLocal watches the directory.
-func (s *session) watchLocal() {
+// watchLocal watches the directory, and the files that a template reads. The signal says that the root needs a look.
+func (s *session) watchLocal() (touched pause.Signal) {
+	touched = pause.NewSignal()
+	forTemplate := pause.NewSignal()
 	s.local = dirwatch.Start(dirwatch.Options{
 		Dir: s.o.Dir, Off: s.o.NoWatch, Flat: s.o.File != "", Publishes: s.o.publishes(), Concerns: s.concerns, Log: s.o.Log,
-		Delay: min(s.settleFor, settleTime), // nothing is published before
+		Delay:   min(s.settleFor, settleTime), // nothing is published before
+		OnTouch: func() { touched.Notify(); forTemplate.Notify() },
 	})
+	if s.kind.renderer != nil {
+		s.kind.renderer.FollowFiles(s.local.WatchFiles, forTemplate)
+	}
 	s.settler.watch(s.local)
 	s.unwatched = s.local.Unwatched()
+	return touched
 }
 
 // concerns reports whether a change of the path may matter to the mirror. What the source has under a name that LeftOut names

@@ -165,6 +165,12 @@ func (m *Mirror) Status() Status { return m.board.get() }
 // Stalled reports whether the mirror has had work for 30 seconds, and its disk, its source or its check has not answered.
 func (m *Mirror) Stalled() bool { return m.work.Stalled() }
 
+// Lags reports whether the mirror may be on its way to being stalled.
+func (m *Mirror) Lags() bool { return m.work.Lags() }
+
+// Posted receives after the status may have changed. It is for one goroutine.
+func (m *Mirror) Posted() <-chan struct{} { return m.board.posted }
+
 // Patterns returns what Options.Include and Options.Exclude were.
 func (m *Mirror) Patterns() (include, exclude []string) { return m.o.Include, m.o.Exclude }
 

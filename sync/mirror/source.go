@@ -196,6 +196,7 @@ type LastGoodFollower interface {
 // renderer has the other methods of a template.Source that a mirror uses. That package describes them.
 type renderer interface {
 	FollowTexts(texts func() ([]GoodText, bool))
+	FollowFiles(watch func(files []string) bool, touched <-chan struct{})
 	Copies(texts []GoodText, wanted func(path string) bool) erasure.Copies
 	LastValues() Values
 	NeedsWithdrawn() bool

@@ -24,7 +24,7 @@ import (
 
 const (
 	maxTime   = 30 * time.Second // for one rendering
-	pollEvery = 3 * time.Second  // look at files of this host, and try again what failed
+	pollEvery = 3 * time.Second  // look at files of this host, unless they are watched, and try again what failed
 
 	writingPoll = 250 * time.Millisecond // look whether a program is done with a file
 )
@@ -93,6 +93,7 @@ type Source struct {
 	name atomic.Pointer[string] // see hostName
 
 	lastGood atomic.Pointer[func() mirror.GoodText] // see FollowLastGood
+	files    atomic.Pointer[fileWatch]              // see FollowFiles
 
 	sinceGood, sinceInPlace comparer
 
@@ -102,6 +103,7 @@ type Source struct {
 	superseded *superseded
 	placed     *placed
 	fails      pause.Signal // see Fails
+	rendered   pause.Signal // see Rendered
 
 	mu       sync.Mutex
 	last     *rendering
@@ -123,7 +125,7 @@ func NewSource(store Store, o Options) *Source {
 	return &Source{
 		store: store, o: o, expiring: newExpiring(o.Memory), editions: openEditions(o.Memory), last: &rendering{}, composed: &rendering{},
 		superseded: openSuperseded(o.Memory), placed: newPlaced(o), fails: pause.NewSignal(), unprotected: map[string]bool{},
-		emptied: newKeptItems(o.Lists),
+		emptied: newKeptItems(o.Lists), rendered: pause.NewSignal(),
 	}
 }
 
@@ -132,7 +134,7 @@ type rendering struct {
 	Result
 	err     error // why there is no text
 	cursor  string
-	paths   []string   // of Used: a service reports them every second
+	paths   []string   // of Used: a service looks at them often
 	latest  record.HLC // of Used
 	file    mirror.File
 	edition record.Version // of the template that made this text
@@ -269,6 +271,7 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 	s.denied = errors.Is(next.failure(), mirror.ErrDenied) || (s.denied && next.failure() != nil)
 	s.noteAltered(next)
 	s.last = next
+	s.rendered.Notify()
 	return next, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"sync"
@@ -86,6 +87,28 @@ func (s *Source) wereDeleted(ctx context.Context, versions map[string]record.Ver
 // Stalled reports whether Watch hangs, for instance on a file of this host that the template reads.
 func (s *Source) Stalled() bool { return s.work.Stalled() }
 
+// fileWatch tells of changes to files of this host.
+type fileWatch struct {
+	watch   func(files []string) bool
+	touched <-chan struct{}
+}
+
+// FollowFiles is called by the mirror. After watch has returned true for some files, touched receives when one of them may have changed.
+// Without it, Watch polls them more often.
+func (s *Source) FollowFiles(watch func(files []string) bool, touched <-chan struct{}) {
+	s.files.Store(&fileWatch{watch, touched})
+}
+
+func (s *Source) localFiles() *fileWatch {
+	return cmp.Or(s.files.Load(), &fileWatch{watch: func([]string) bool { return false }})
+}
+
+// Lags reports whether Watch may be on its way to being stalled.
+func (s *Source) Lags() bool { return s.work.Lags() }
+
+// Rendered receives after each rendering, also if the text is the same. It is for one goroutine.
+func (s *Source) Rendered() <-chan struct{} { return s.rendered }
+
 // passConfirmation reports the confirmation of a used value as one of the file. The text stays the same, but may go live now.
 func (s *Source) passConfirmation(r *rendering, c mirror.Change, fn func(mirror.Change) error) error {
 	if !c.Deleted || !record.Confirms(c.Path) {
@@ -153,9 +176,17 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 	}
 	good := r.good
 	polls := failing || len(r.Used.kept) > 0 // no change of the store says that a kept item was erased
+	local := s.localFiles()
+	idle := false // nothing but an edit of a file is left to poll for, and that has an event
 	for {
-		s.work.Allow(pollEvery)
+		s.work.Allow(pollEvery) // also for the longer wait while idle, so that a file that hangs is noticed no later
+		every := pollEvery
+		if idle && !polls {
+			every = pause.IdleBeat
+		}
 		select {
+		case <-local.touched:
+			idle = false
 		case <-s.expiring.released:
 			return cause, nil
 		case <-askKeep:
@@ -179,9 +210,14 @@ func (s *Source) changed(ctx context.Context, r *rendering, reached func(mirror.
 				err = errors.New("the watch ended")
 			}
 			return cause, err
-		case <-pause.Beat(pollEvery):
+		case <-pause.Beat(every):
 			before := good
 			good = s.goodText()
+			hasPassed := good.MadeOf == "" || good.Version == s.versionOf(r)
+			if !idle && !polls && hasPassed && r.Used.self == "" && time.Since(r.at) >= rest {
+				local = s.localFiles()
+				idle = local.watch(slices.Collect(maps.Keys(r.Used.files))) // before the look, so that no edit lies between them
+			}
 			if good != before {
 				s.superseded.update(good, r, r)
 			}

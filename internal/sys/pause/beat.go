@@ -10,6 +10,9 @@ import (
 // A process may have hundreds of routine checks, and a wake-up costs more than a check. So they all run at *beats*: the multiples of
 // their period by the clock.
 
+// IdleBeat is the period of all routine checks in a process that has nothing to do.
+const IdleBeat = 10 * time.Second
+
 var shift atomic.Int64 // a time.Duration
 
 // ShiftBeats moves the beats of this process by a random time, so that the hosts of a network do not all act at the same moment.

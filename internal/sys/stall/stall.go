@@ -98,6 +98,14 @@ func (t *Timer) Stalled() bool {
 	return time.Since(t.last) >= Limit && time.Since(t.noticed) >= moment
 }
 
+// Lags reports whether the work has made no progress for a third of Limit. It is for a reader that looks only that often, and must then
+// begin to call Stalled.
+func (t *Timer) Lags() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.pauses == 0 && !t.last.IsZero() && time.Since(t.last) >= Limit/3
+}
+
 // Reader returns r, of which every read that returns is a Step.
 func (t *Timer) Reader(r io.Reader) io.Reader { return reader{r, t} }
 

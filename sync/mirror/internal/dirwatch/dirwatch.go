@@ -30,7 +30,10 @@ type Options struct {
 	Publishes bool                            // the mirror puts local changes into its source: it needs all of them, and has to know which files are open
 	Delay     time.Duration                   // from a change until Wake receives, if the mirror publishes
 	Concerns  func(rel string, dir bool) bool // selects the files and directories; called by the watch's goroutine
-	Log       *slog.Logger
+	// OnTouch is called if the directory itself, its marker or a path of WatchRoot or WatchFiles may have changed. It must not block,
+	// and may be nil.
+	OnTouch func()
+	Log     *slog.Logger
 }
 
 // Changes are the changes on disk since the last call of Take.
@@ -102,7 +105,7 @@ func Start(o Options) *Watch {
 		if w.pulls {
 			gather = pullGather
 		}
-		w.run.Go(func() { w.inotify.read(gather, w.note, w.noteAttrs, w.overflow) })
+		w.run.Go(func() { w.inotify.read(gather, w.note, w.noteAttrs, w.touched, w.overflow) })
 	}
 	return w
 }
@@ -219,6 +222,9 @@ func (w *Watch) note(path string, events uint32) {
 	rel := record.Relative(w.o.Dir, path)
 	is := func(some uint32) bool { return events&some != 0 }
 	dir, went := is(unix.IN_ISDIR), is(unix.IN_DELETE|unix.IN_MOVED_FROM)
+	if went && layout.IsMarker(rel) {
+		w.touched()
+	}
 	if !w.o.Concerns(rel, dir) {
 		return
 	}

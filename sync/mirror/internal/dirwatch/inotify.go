@@ -31,6 +31,9 @@ type watched struct {
 	round int
 }
 
+// leavesPlace are the events by which a file, a link or a directory says that it is no longer at its path.
+const leavesPlace = unix.IN_MOVE_SELF | unix.IN_DELETE_SELF
+
 func newWatches(closes bool) (*watches, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
@@ -38,7 +41,7 @@ func newWatches(closes bool) (*watches, error) {
 	}
 	w := &watches{f: os.NewFile(uintptr(fd), "inotify"), fd: fd, dirs: map[int]watched{}}
 	w.mask = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO | unix.IN_MODIFY | unix.IN_ATTRIB |
-		unix.IN_ONLYDIR | unix.IN_DONT_FOLLOW | unix.IN_EXCL_UNLINK
+		leavesPlace | unix.IN_ONLYDIR | unix.IN_DONT_FOLLOW | unix.IN_EXCL_UNLINK
 	if closes {
 		w.mask |= unix.IN_CLOSE_WRITE
 	}
@@ -67,6 +70,26 @@ func (w *watches) add(dir string) error {
 	return nil
 }
 
+// has reports whether a directory is watched.
+func (w *watches) has(dir string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, d := range w.dirs {
+		if d.path == dir {
+			return true
+		}
+	}
+	return false
+}
+
+// addSelf asks for some events of a path itself, besides those that are watched already.
+func (w *watches) addSelf(path string, events uint32) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, err := unix.InotifyAddWatch(w.fd, path, events|unix.IN_MASK_ADD)
+	return err
+}
+
 // begin starts a new round, in which all directories are added again; end forgets those that were not, since they are elsewhere.
 func (w *watches) begin() {
 	w.mu.Lock()
@@ -86,8 +109,9 @@ func (w *watches) end() {
 }
 
 // read calls fn for every event until the watch is closed, and with lost if the kernel has dropped some. Attrs is called when
-// the attributes of a watched directory itself change. After a few events, read lets more gather for so long.
-func (w *watches) read(gather time.Duration, fn func(path string, events uint32), attrs func(dir string), lost func()) {
+// the attributes of a watched directory itself change, and touched for every event of anything that is watched itself. After a few
+// events, read lets more gather for so long.
+func (w *watches) read(gather time.Duration, fn func(path string, events uint32), attrs func(dir string), touched, lost func()) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := w.f.Read(buf)
@@ -101,6 +125,9 @@ func (w *watches) read(gather time.Duration, fn func(path string, events uint32)
 				delete(w.dirs, event.Watch)
 			}
 			w.mu.Unlock()
+			if event.Name == "" {
+				touched()
+			}
 			switch {
 			case event.Mask&unix.IN_Q_OVERFLOW != 0:
 				lost()
