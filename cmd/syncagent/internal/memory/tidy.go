@@ -14,6 +14,10 @@ const (
 	tidyInterval = 10 * time.Second
 	busyBytes    = 16 << 20 // allocated in one interval; an idle agent stays far below
 
+	// leastGarbage is what a collection has to bring. An idle service makes some in each interval, and the collection that the runtime
+	// forces every two minutes lets it use the same memory again.
+	leastGarbage = 1 << 20
+
 	// tidyBudget is the CPU time that a quiet process may spend on tidying in an average interval: 0.2 ms a second.
 	tidyBudget = 2 * time.Millisecond
 )
@@ -53,7 +57,7 @@ func (t *tidy) due(allocated, live uint64) bool {
 		t.wasBusy = true
 		return false
 	}
-	worthwhile := allocated-t.tidiedAt > live/16
+	worthwhile := allocated-t.tidiedAt > max(live/16, leastGarbage)
 	return t.wasBusy || (worthwhile && t.debt <= 0)
 }
 

@@ -39,6 +39,13 @@ func TestWhenMemoryIsGivenBack(t *testing.T) {
 	}
 }
 
+func TestSmallHeapIsNotCollectedForLittleGarbage(t *testing.T) {
+	var small tidy
+	if small.due(leastGarbage/2, 1<<20) || !small.due(2*leastGarbage, 1<<20) {
+		t.Error("want a collection only for more than leastGarbage")
+	}
+}
+
 func TestTidyingKeepsToItsBudget(t *testing.T) {
 	const intervals = 10_000
 	for _, cost := range []time.Duration{5 * time.Millisecond, 100 * time.Millisecond, 2 * time.Second} {
