@@ -104,3 +104,7 @@ func PermitHash(hlc uint64, paths ...string) [32]byte {
 // NetworkHeader names the network that a request is meant for. An agent of another one refuses it with CodeWrongNetwork. The answer to
 // such a request has the agent's network in the same header.
 const NetworkHeader = "Syncagent-Network"
+
+// RestPath is where an idle service sends its signs of life in place of reports: a POST to RestPath/ID, with the ID of its reports. The body
+// has one byte for each sign. The service ends the body when it has news, and the agent ends its answer when it wants a report.
+const RestPath = "/v1/rest"

@@ -28,6 +28,9 @@ func (NoMirrors) Report(context.Context, *apiv1.ReportMirrorRequest) (*apiv1.Rep
 	return &apiv1.ReportMirrorResponse{}, nil
 }
 
+// Rest implements fleet.Mirrors.
+func (NoMirrors) Rest(context.Context, string, <-chan error) {}
+
 // Confirm implements fleet.Mirrors.
 func (NoMirrors) Confirm(context.Context, *apiv1.ConfirmMirrorRequest, func(string) bool) (*apiv1.ConfirmMirrorResponse, error) {
 	return &apiv1.ConfirmMirrorResponse{}, nil

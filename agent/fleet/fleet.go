@@ -86,6 +86,9 @@ type Mirrors interface {
 	Hurry(list []progress.PathVersion)
 	// Report takes the report of a mirror in another process, and returns the questions that wait for that mirror.
 	Report(ctx context.Context, r *apiv1.ReportMirrorRequest) (*apiv1.ReportMirrorResponse, error)
+	// Rest counts the mirror with an ID as running for as long as signs has nil values. The mirror ends its rest with io.EOF; any other
+	// error says that its process has ended. Rest also returns when the mirror has to report again, or ctx ends.
+	Rest(ctx context.Context, id string, signs <-chan error)
 	// Progress returns how far the mirrors are with a version. Shown is the current version of its path; if visible is false, that is
 	// a delete.
 	Progress(placed progress.PathVersion, shown record.Version, visible bool) MirrorProgress

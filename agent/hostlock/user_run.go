@@ -37,6 +37,9 @@ type UserOptions struct {
 	Purpose func() *apiv1.LockPurpose
 	// Ask sends a request to the agent.
 	Ask func(context.Context, *apiv1.LockRequest) (*apiv1.LockAnswer, error)
+	// Rests returns a channel that is closed when the mirror stops being idle, or its agent restarts. It returns nil if the mirror is at
+	// work, or cannot tell.
+	Rests func() <-chan struct{}
 	// Log gets each new reason of a wait.
 	Log *slog.Logger
 }
@@ -50,9 +53,10 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 	}
 	var told *apiv1.LockRequest
 	var toldAt time.Time
-	var granted bool
+	var granted, heard bool
 	var logged holdup.Reason
 	for {
+		rest := o.Rests()
 		r := &apiv1.LockRequest{Prefix: u.prefix, Journal: o.Journal()}
 		r.Need, r.Fails = u.need(o.Use)
 		waits := r.GetNeed() == apiv1.LockRequest_NEED_WANT && !granted
@@ -64,7 +68,7 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 			}
 			answer, err := o.Ask(ctx, r)
 			granted = u.noteAnswer(r.GetNeed(), answer, err)
-			told, toldAt = r, time.Now()
+			told, toldAt, heard = r, time.Now(), err == nil
 		}
 		if why := u.Wait(); why != logged && why.Kind != holdup.LockAsking && ctx.Err() == nil {
 			logged = why
@@ -72,12 +76,19 @@ func (u *User) Run(ctx context.Context, o UserOptions) {
 				o.Log.Info("a command waits", "reason", why.String())
 			}
 		}
-		next := lookInterval
-		if r.GetNeed() == apiv1.LockRequest_NEED_DONE && !u.isChangeDue() {
-			next = repeatInterval
+		var next <-chan time.Time
+		switch {
+		case r.GetNeed() != apiv1.LockRequest_NEED_DONE || u.isChangeDue():
+			next = time.After(lookInterval)
+		case rest == nil || !heard:
+			next = time.After(repeatInterval)
 		}
-		if !u.wake.WaitOr(ctx, time.After(next)) {
+		select {
+		case <-ctx.Done():
 			return
+		case <-u.wake:
+		case <-next:
+		case <-rest:
 		}
 	}
 }

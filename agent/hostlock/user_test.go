@@ -42,7 +42,7 @@ func TestG17_UserTakesTheLockForACommandAndGivesItBack(t *testing.T) {
 				Ask: func(ctx context.Context, r *apiv1.LockRequest) (*apiv1.LockAnswer, error) {
 					return web1.locks.Serve(ctx, r, Purpose{})
 				},
-				Log: slog.New(slog.DiscardHandler),
+				Rests: func() <-chan struct{} { return nil }, Log: slog.New(slog.DiscardHandler),
 			})
 		})
 		u.MayRun()

@@ -24,6 +24,7 @@ func (one *Mirror) runLock(ctx context.Context) {
 		Use:     one.LockUse,
 		Purpose: one.lockPurpose,
 		Ask:     one.askLock,
+		Rests:   one.Rests,
 		Log:     one.log,
 	})
 }

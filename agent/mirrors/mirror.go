@@ -77,6 +77,8 @@ type Mirror struct {
 	hostStops atomic.Bool // its process ends because the host shuts down; see reportShutdown
 	reportID  string      // empty: Report chooses one
 
+	resting resting // of its reports
+
 	signsOff    bool        // see Setup.SignOff
 	handsOver   bool        // see HandOver
 	endReports  func()      // of Serve

@@ -40,6 +40,7 @@ func (one *Mirror) reportShutdown(ctx context.Context, ended <-chan struct{}) {
 		return
 	}
 	one.hostStops.Store(true)
+	one.resting.end()
 	select {
 	case <-ended:
 	case <-time.After(shutdownWait):

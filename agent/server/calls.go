@@ -160,6 +160,7 @@ func (s *Server) routesBelow() map[string]route {
 		kv.RawPrefix:  {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, kv.RawPrefix, s.serveRaw) }},
 		listPrefix:    {callers, func(w http.ResponseWriter, r *http.Request) { s.raw(w, r, listPrefix, s.serveList) }},
 		watchPrefix:   {callers, s.rawWatch},
+		api.RestPath:  {control("a report of a mirror"), s.rest},
 		profilePrefix: {control("a profile"), profile},
 	}
 }

@@ -145,6 +145,7 @@ var expected = map[string]struct{ in, sent string }{
 	"/v1/kv":       {readers, "/conf/a"},
 	"/v1/list":     {readers, "/conf"},
 	"/v1/watch":    {readers, "/conf"},
+	"/v1/rest":     {"control owner", "/id"},
 	"/debug/pprof": {"control owner", "/cmdline"},
 	"/":            {anyCaller + " nobody", ""},
 	"/events":      {anyCaller + " nobody", ""},

@@ -54,7 +54,9 @@ func (c overHTTP) Write(ctx context.Context, ops []*apiv1.Op, content io.Reader)
 func (c overHTTP) Watch(ctx context.Context, r *apiv1.WatchRequest, fn func(*apiv1.Event) error, reached func(state uint64)) error {
 	reached(0) // the call below returns with the first event, which may never come
 	request := connect.NewRequest(r)
-	request.Header().Set(api.KeepAliveHeader, "true")
+	if !c.IsLocal() { // no proxy ends an idle socket, and each message would wake both processes
+		request.Header().Set(api.KeepAliveHeader, "true")
+	}
 	stream, err := c.KV.Watch(ctx, request)
 	if err != nil {
 		return err

@@ -84,11 +84,19 @@ func alarmsOf(mirrors []state.Mirror, before mirrorAlarms, now time.Time) mirror
 	return found
 }
 
+// statesForAlarms is states without the services that are idle and well, so that these cost nothing.
+func (s *Set) statesForAlarms() (all []state.Mirror) {
+	for _, one := range append(s.current().listed(), s.services.listedUnlessWell()...) {
+		all = append(all, one.State())
+	}
+	return all
+}
+
 // updateAlarms raises and clears the alarms of all mirrors.
 func (s *Set) updateAlarms() {
 	s.services.endSilent(time.Now())
 	s.services.forgetVanished()
-	now := alarmsOf(s.states(), s.raised, time.Now())
+	now := alarmsOf(s.statesForAlarms(), s.raised, time.Now())
 	for _, code := range slices.Concat(state.FaultCodes, []string{alarmcode.MirrorGone, alarmcode.MirrorStalled}) {
 		s.o.Alarms.ReplaceWith(code, s.keeper.addDeadlines(code, now[code]))
 	}

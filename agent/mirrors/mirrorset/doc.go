@@ -11,7 +11,7 @@
 //
 //	group*.go      make and run those of the configuration; group_survey.go leaves out those whose mount hangs
 //	self_name.go   makes them again when the name of the host changes
-//	services*.go   take the reports of services, pass commands to them, and remember those that have ended
+//	services*.go   take the reports of services and their signs of life, pass commands to them, and remember those that have ended
 //
 // # What reads the list
 //

@@ -66,6 +66,7 @@ func (s *Set) followName() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	name, _ := s.names()
+	s.services.noteName(name)
 	last := s.last()
 	if !last.needsOtherName(name) {
 		return

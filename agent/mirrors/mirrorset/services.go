@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	reportKept  = 15 * time.Second     // how long a process counts that does not report
+	reportKept  = 15 * time.Second     // how long a process counts that sends neither a report nor a sign of life
 	removedKept = 2 * state.ReportHeld // the same after markRemoved
 	maxServices = 200
 )
@@ -46,6 +46,9 @@ type services struct {
 	mu       sync.Mutex
 	list     map[string]*service    // by the ID of the process
 	kept     map[string]serviceInfo // as they are in the file
+	hostName string                 // see noteName
+	hasEnds  bool                   // services have ended since the last save
+	looked   time.Time              // the last call of endSilent
 	answered chan struct{}          // closed and replaced when one has answered
 	held     heldFiles
 	runs     int64 // of the triggers of all services, since the agent first heard of each
@@ -83,7 +86,8 @@ type service struct {
 	copiesSlot *commandSlot                     // an erasure asks every second, and must not make the commands of operators fail as busy
 	shownAs    string                           // see rename
 	identified time.Time                        // when it first reported its identity
-	seen       time.Time                        // the last report
+	seen       time.Time                        // the last report or sign of life
+	rests      bool                             // it sends signs of life in place of reports; see services_rest.go
 	questions  map[string]*apiv1.MirrorQuestion // by path; it has not got them yet
 	answers    map[string]mirrorAnswer          // by path
 	wake       chan struct{}                    // there are questions, or a command
@@ -113,8 +117,10 @@ func newServices(waves *gates.Host, file string, log *slog.Logger) (*services, e
 	return s, err
 }
 
-// save writes the file if something has changed, or if the last attempt failed.
+// save follows a change of the list. It writes the file if that differs, or if the last attempt failed. Its cost grows with the list.
 func (s *services) save() {
+	s.hasEnds = false
+	s.rename()
 	now := map[string]serviceInfo{}
 	twins := map[string]int{}
 	for _, one := range s.list {
@@ -143,6 +149,7 @@ var serviceStopped = holdup.Reason{Kind: holdup.ServiceStopped}
 
 // ended notes that a process has ended. Its service may come back.
 func (s *services) ended(id string) {
+	s.hasEnds = true
 	one := s.list[id]
 	if one == nil || one.removed {
 		delete(s.list, id)
@@ -176,7 +183,12 @@ func (one *service) endAt(now time.Time) state.StopPoint {
 func (s *services) endSilent(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	hostWasFrozen := !s.looked.IsZero() && now.Sub(s.looked) > 2*alarmInterval
+	s.looked = now
 	for id, one := range s.list {
+		if one.rests && hostWasFrozen { // its next sign may be only five seconds late, so it gets until the next look
+			continue
+		}
 		kept := reportKept
 		if one.removed && !one.reportsHeld() { // that process is meant to run, and may be as slow as any other
 			kept = removedKept
@@ -185,9 +197,12 @@ func (s *services) endSilent(now time.Time) {
 			s.ended(id)
 			one.gone = one.seen // it hangs since then
 			one.End.Time = one.seen
+			one.rests = false
 		}
 	}
-	s.save()
+	if s.hasEnds || s.file.Unsaved() {
+		s.save()
+	}
 }
 
 // markRemoved notes that the unit of a directory was removed. Its process still counts as running if it ended between two reports. It
@@ -197,6 +212,10 @@ func (s *services) markRemoved(dir string) {
 	for _, one := range s.list {
 		if one.Dir == dir {
 			one.removed = true
+			if one.rests { // removedKept is too short for its signs
+				one.seen = time.Now()
+				pause.Wake(one.wake)
+			}
 		}
 	}
 }

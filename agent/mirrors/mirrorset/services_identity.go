@@ -7,6 +7,7 @@ import (
 	"time"
 
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/sys/pause"
 )
 
 // A service is known by its journal. The name of its directory would not do: each of several containers may have its own directory with
@@ -80,6 +81,9 @@ func (s *services) identify(one *service, now identity) {
 		closer := its > kin || its == kin && !old.gone.IsZero()
 		if old != one && its != unrelated && closer {
 			closest, kin = old, its
+		}
+		if old.rests && its != unrelated { // only a report shows that the two run side by side
+			pause.Wake(old.wake)
 		}
 	}
 	switch {

@@ -79,7 +79,6 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks state.C
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.save()
 	s.noteHeld(r)
 	one, known := s.list[r.GetId()]
 	if !known {
@@ -87,6 +86,13 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks state.C
 		one.slot = &commandSlot{wake: one.wake}
 		one.copiesSlot = &commandSlot{wake: one.wake, count: 1 << 32} // so that the IDs of the two differ
 	}
+	before, wasRemoved := one.serviceInfo, one.removed
+	defer func() {
+		sameSettings := known && !r.GetEnded() && !wasRemoved && !one.removed && reflect.DeepEqual(before, one.serviceInfo)
+		if !sameSettings || s.file.Unsaved() {
+			s.save()
+		}
+	}()
 	// After a refused report a service sends one without its identity.
 	if id := identityOf(r); id != one.identity && (id.Journal != "" || one.Journal == "") {
 		s.identify(one, id)
@@ -104,7 +110,6 @@ func (s *services) take(r *apiv1.ReportMirrorRequest) (_ *service, lacks state.C
 	s.list[r.GetId()] = one
 	s.update(one, r, now)
 	s.countRuns(one, !known)
-	s.rename()
 	s.takeAnswers(one, r)
 	one.slot.finish(r.GetResult())
 	one.copiesSlot.finish(r.GetResult())

@@ -278,6 +278,7 @@ func (s *Set) runGroups(ctx context.Context) error {
 		}
 		s.mu.Unlock()
 		s.forgetPauses()
+		s.services.refreshNames()
 		s.locks.MirrorsChanged.Notify()
 		r.start(ctx, g)
 	}

@@ -78,6 +78,24 @@ func (r *Round) Hold(ctx context.Context, wake <-chan struct{}, limit time.Durat
 	return true
 }
 
+// NeedsStates reports whether the gate has to get the state of its mirror every second, even if no change waits. After the mirror has
+// announced a refusal, other hosts wait to hear that it works again. The gate may be nil.
+func (g *Gate) NeedsStates() bool {
+	if g == nil {
+		return false
+	}
+	memory := g.memory.get(g.dir)
+	return memory.Announced != nil || memory.Repair.Before != nil
+}
+
+// Wakes receives when another host has announced something new, which needs a round. It is nil for a nil gate.
+func (g *Gate) Wakes() <-chan struct{} {
+	if g == nil {
+		return nil
+	}
+	return g.wake
+}
+
 // directCarrier is the carrier for a mirror in the agent. It calls the gates, and begins the next round as soon as either side has news.
 type directCarrier struct {
 	gate *Gate // the first one
@@ -100,12 +118,10 @@ func (c *directCarrier) Carry(_ context.Context, now state.Full) (state.Ruling, 
 
 func (c *directCarrier) Await(ctx context.Context, events state.MirrorEvents) bool {
 	g, r := c.gate, &c.last
-	// After this mirror has announced a refusal, other hosts wait to hear that it works again. While it has its lock, another mirror
-	// may wait for the same (noteChecked). And a refused change waits for a repair in another mirror to be in place.
-	// No channel signals that, so poll.
+	// While this mirror has its lock, another one may wait to hear that it works (noteChecked). And a refused change waits for a repair
+	// in another mirror to be in place. No channel signals that, so poll.
 	var poll <-chan time.Time
-	memory := g.memory.get(g.dir)
-	if memory.Announced != nil || memory.Repair.Before != nil || len(r.lacks.Refused) > 0 || events.HasLock {
+	if g.NeedsStates() || len(r.lacks.Refused) > 0 || events.HasLock {
 		poll = time.After(time.Second)
 	}
 	select {

@@ -175,9 +175,18 @@ func (all *claims) expire(mirrors []gatedState) (held map[string]writeSet) {
 	return held
 }
 
+func (all *claims) isEmpty() bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return len(all.byGate) == 0
+}
+
 // UpdateClaims ends the claims that count no more, and saves those that are held.
 func (h *Host) UpdateClaims() {
-	held := h.claims.expire(h.states())
+	var held map[string]writeSet
+	if !h.claims.isEmpty() { // the states of all mirrors are too costly for every second
+		held = h.claims.expire(h.states())
+	}
 	h.memory.update(ofHost, func(m *gateMemory) bool {
 		changed := !maps.EqualFunc(m.Held, held, maps.Equal)
 		m.Held = held

@@ -23,7 +23,9 @@ func (env *Env) BecomeDaemon(ctx context.Context) {
 	if _, isFile := env.RawStderr.(*os.File); !isFile {
 		return
 	}
-	pause.ShiftBeats()
+	if env.Server.Address != "" { // the services of one host keep the same beats, so that their signs of life wake its agent only once
+		pause.ShiftBeats()
+	}
 	children.WidenTimerSlack()
 	go memory.Tidy(ctx)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit

@@ -71,7 +71,7 @@ func followPrefix(ctx context.Context, env *cli.Env, client *client.Client, pref
 	endReports := func() {}
 	if name.used != "" {
 		endReports = m.HandOver()
-		go name.supersede(serving, stop)
+		go name.supersede(serving, m, stop)
 	}
 	if faults != nil {
 		endReports = m.HandOver()
@@ -148,7 +148,7 @@ func followTemplate(ctx context.Context, env *cli.Env, from, file string, f rend
 	if name.used != "" {
 		endReports := m.HandOver()
 		defer endReports()
-		go name.supersede(serving, stop)
+		go name.supersede(serving, m, stop)
 	}
 	if err := serveMirror(serving, env, store.Client, m); err != nil || !errors.Is(context.Cause(serving), mirrors.ErrSuperseded) {
 		return err

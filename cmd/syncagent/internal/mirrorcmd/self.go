@@ -20,7 +20,7 @@ import (
 	"syncagent/internal/unary"
 )
 
-// nameAgain is how often a mirror or template with {self} asks for the name of its host.
+// nameAgain is how often a mirror or template with {self} asks for the name of its host, unless it is idle.
 const nameAgain = time.Second
 
 var errNoName = errors.New("{self} has no name to stand for")
@@ -78,11 +78,21 @@ func askName(ctx context.Context, c *client.Client) (string, error) {
 	return id.GetSelf(), nil
 }
 
-// awaitOther reports whether the host gets another name than the used one before ctx ends.
-func (n *hostName) awaitOther(ctx context.Context) bool {
-	for pause.For(ctx, nameAgain) {
-		if name, err := askName(ctx, n.client); err == nil && name != n.used {
+// awaitOther reports whether the host gets another name than the used one before ctx ends. Rests is mirrors.Mirror.Rests.
+func (n *hostName) awaitOther(ctx context.Context, rests func() <-chan struct{}) bool {
+	for delay := nameAgain; pause.For(ctx, delay); {
+		rest := rests()
+		name, err := askName(ctx, n.client)
+		if err == nil && name != n.used {
 			return true
+		}
+		delay = nameAgain
+		if err == nil && rest != nil {
+			select {
+			case <-rest:
+				delay = 0
+			case <-ctx.Done():
+			}
 		}
 	}
 	return false
@@ -96,12 +106,12 @@ func (n *hostName) awaitFirst(ctx context.Context, env *cli.Env, failure error) 
 	env.Note("waiting: %v", failure)
 	ctx, cancel := env.WithStreamTimeout(ctx)
 	defer cancel()
-	return n.awaitOther(ctx)
+	return n.awaitOther(ctx, func() <-chan struct{} { return nil })
 }
 
 // supersede stops a mirror when the host gets another name.
-func (n *hostName) supersede(ctx context.Context, stop context.CancelCauseFunc) {
-	if n.awaitOther(ctx) {
+func (n *hostName) supersede(ctx context.Context, m *mirrors.Mirror, stop context.CancelCauseFunc) {
+	if n.awaitOther(ctx, m.Rests) {
 		stop(mirrors.ErrSuperseded)
 	}
 }

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	reportWait  = 3 * time.Second // a service reports at least every second
+	reportWait  = 3 * time.Second // a service that starts reports at least every second
 	statusEvery = 100 * time.Millisecond
 	longSplay   = time.Minute // the command waits for a splay of up to this
 )
