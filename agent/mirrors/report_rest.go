@@ -170,6 +170,9 @@ func (r *resting) end() {
 	r.finish()
 }
 
+// ReportNow ends the rest of an idle service. Call it when Setup.Amend may have news.
+func (one *Mirror) ReportNow() { one.resting.finish() }
+
 // Rests returns a channel that is closed when the service stops being idle; nil if it is not idle. Until then, the agent does not
 // restart, and the host keeps its name. So a question that is asked after this call need not be repeated before.
 func (one *Mirror) Rests() <-chan struct{} {

@@ -57,6 +57,7 @@ func Follow(ctx context.Context, env *Env, client *client.Client, log *slog.Logg
 		interval, ended := firstInterval, (<-chan struct{})(nil)
 		if running != nil {
 			interval, ended = LookInterval, running.ended
+			running.mirror.ReportNow() // the look may have changed the report
 		}
 		if found.waitsForLock {
 			interval = min(interval, lockInterval)
