@@ -27,8 +27,17 @@ func (env *Env) BecomeDaemon(ctx context.Context) {
 		pause.ShiftBeats()
 	}
 	children.WidenTimerSlack()
+	memory.Resume()
 	go memory.Tidy(ctx)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // not signal.Ignore, which commands would inherit
 	log := logpipe.New(env.RawStderr)
 	env.RawStderr, env.Stderr = log, printable.Writer{To: log}
+}
+
+// BecomeService is BecomeDaemon for a process that runs beside the agent. A host may have a hundred, so each uses few cores.
+func (env *Env) BecomeService(ctx context.Context) {
+	if _, isFile := env.RawStderr.(*os.File); isFile { // else it shares the process of a test
+		memory.FewCores()
+	}
+	env.BecomeDaemon(ctx)
 }

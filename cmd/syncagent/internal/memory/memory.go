@@ -1,4 +1,4 @@
-// Package memory keeps the processes of agents and services small. It changes the garbage collector of the whole process, so package agent,
+// Package memory keeps agents and services small, and short commands quick. It changes the runtime of the whole process, so package agent,
 // which other programs embed, does not use it.
 package memory
 
@@ -42,8 +42,13 @@ func heapLimit(cgroup memlimit.Provider) int64 {
 // pace sets what the next collection waits for, and does so again after it.
 func pace() {
 	debug.SetGCPercent(collectAt(read("/gc/heap/live:bytes")))
+	afterCollection(pace)
+}
+
+// afterCollection calls f once, soon after the next collection.
+func afterCollection(f func()) {
 	type cycle struct{ _ *cycle } // alone in its memory, as it holds a pointer
-	runtime.AddCleanup(new(cycle), func(struct{}) { pace() }, struct{}{})
+	runtime.AddCleanup(new(cycle), func(struct{}) { f() }, struct{}{})
 }
 
 // collectAt returns by how many percent the heap may grow when so many bytes of it were in use after a collection.

@@ -110,7 +110,7 @@ func runMirror(ctx context.Context, env *cli.Env, args []string, f mirrorOptions
 		return err
 	}
 	if f.follows() {
-		env.BecomeDaemon(ctx)
+		env.BecomeService(ctx)
 	}
 	if f.service != "" || f.dryRun {
 		warnOfOwner(env, &f.settings, args[1])

@@ -97,7 +97,7 @@ func runRender(ctx context.Context, env *cli.Env, args []string, f renderOptions
 		return renderInto(ctx, env, args[0], "", f)
 	}
 	if f.follow && f.service == "" {
-		env.BecomeDaemon(ctx)
+		env.BecomeService(ctx)
 	}
 	return render(ctx, env, args[0], args[1], f)
 }

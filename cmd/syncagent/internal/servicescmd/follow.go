@@ -34,7 +34,7 @@ func runFollow(ctx context.Context, env *cli.Env, _ []string, o followOptions) e
 	case o.make:
 		return services.Make(ctx, env.Services())
 	}
-	env.BecomeDaemon(ctx)
+	env.BecomeService(ctx)
 	log, _, err := agent.NewLogger(env.RawStderr, agent.LogConfig{Level: env.LogLevel(), Format: "auto"})
 	if err != nil {
 		return err
