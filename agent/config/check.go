@@ -36,7 +36,10 @@ const maxValue = 1 << 30
 
 const wantName = "want 1 to 63 letters, digits, dots, dashes and underscores, not %q"
 
-var namePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var namePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+
+// isName reports whether a text is what wantName asks for. With the length in it, the pattern would be slow to compile.
+func isName(text string) bool { return len(text) <= 63 && namePattern().MatchString(text) }
 
 // check collects faults. Those with which an agent starts all the same are added by missing.
 type check struct {
@@ -122,7 +125,7 @@ func (c *Config) Check() Faults {
 }
 
 func (c *Config) check(k *check) {
-	if c.Name != "" && !namePattern().MatchString(c.Name) {
+	if c.Name != "" && !isName(c.Name) {
 		k.add("name", wantName, c.Name)
 	}
 	if c.DataDir == "" {

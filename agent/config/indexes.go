@@ -26,7 +26,7 @@ func (c *Config) checkIndexes(k *check) {
 	names := map[string]string{}
 	for i, x := range c.Indexes {
 		key := fmt.Sprintf("indexes[%d]", i)
-		if !namePattern().MatchString(x.Name) {
+		if !isName(x.Name) {
 			k.add(key+".name", wantName, x.Name)
 		}
 		k.name(names, key, x.Name)

@@ -30,14 +30,19 @@ var ErrNotText = errors.New("not valid text; save it as UTF-8")
 
 // NewReader decodes a stream by its byte order mark. It leaves line ends as they are, and the caller has to Check what it reads.
 func NewReader(r io.Reader) io.Reader {
-	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+	return transform.NewReader(r, decoder())
 }
+
+func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
 
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // Clean decodes b by its byte order mark, and ends all lines in LF.
 func Clean(b []byte) []byte {
-	text, _ := io.ReadAll(NewReader(bytes.NewReader(b))) // neither the reader nor the decoder fails
+	text, _, _ := transform.Bytes(decoder(), b) // the decoder does not fail
+	if bytes.IndexByte(text, '\r') < 0 {
+		return text
+	}
 	return []byte(lineEnds.Replace(string(text)))
 }
 
@@ -158,6 +163,9 @@ var wildcardDomain = lazyregexp.New(`(^|/)\*\.([\pL\pN_-]+\.)+[\pL\pN-]{2,}(/|$)
 // Pattern reports whether a path has a wildcard, as shells and other programs know it, and returns the directory above that.
 // Paths here are names, and cover everything below them.
 func Pattern(path string) (above string, found bool) {
+	if !strings.ContainsAny(path, "*?") { // most commands then compile no expression
+		return "", false
+	}
 	plain := wildcardDomain().ReplaceAllStringFunc(path, func(name string) string { return strings.Replace(name, "*", "_", 1) })
 	i := strings.IndexAny(plain, "*?")
 	if i < 0 {

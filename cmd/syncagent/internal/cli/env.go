@@ -31,6 +31,7 @@ type Env struct {
 
 	fleet           fleet          // that the command means
 	args            []string       // the command line, without the name of the program
+	partial         bool           // the tree has only the commands that args name
 	client          *client.Client // set by the first call of Agent
 	dialed          bool           // Dial was called
 	given, givenOwn []string       // the flags on the command line: all, and those that are not global

@@ -117,6 +117,9 @@ func readLimited(r io.Reader, what string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, api.Errorf("file", "read %s: %w", what, ioerr.Reason(err))
 	}
+	if usertext.Valid(b) {
+		return b, nil
+	}
 	if err := usertext.Check(comment().ReplaceAll(b, nil)); err != nil {
 		return nil, Usagef("%s: %v", what, err)
 	}

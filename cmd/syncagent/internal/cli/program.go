@@ -35,7 +35,7 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	env.Program = p
 	env.args = args
 	defer env.flushLog()
-	root := env.newRoot()
+	root := env.rootForArgs()
 	root.SetArgs(args)
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)

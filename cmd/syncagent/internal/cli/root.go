@@ -11,7 +11,23 @@ import (
 
 const rootShort = "Keep small values in sync across hosts, and write them to disk as files"
 
-// newRoot returns the root command with the global flags, and all commands of the program below it.
+// Needs reports whether the tree that is being built has to have a top-level command. AddCommands may leave out the others.
+func (env *Env) Needs(command string) bool { return !env.partial || slices.Contains(env.args, command) }
+
+// rootForArgs returns a tree that can run the command line. If that names a command, the others may be missing. The overview, help,
+// completions and the hint for an unknown command get the whole tree.
+func (env *Env) rootForArgs() *cobra.Command {
+	env.partial = true
+	root := env.newRoot()
+	cmd, _, _ := root.Find(env.args)
+	if cmd != root && cmd.Name() != "help" {
+		return root
+	}
+	env.partial = false
+	return env.newRoot()
+}
+
+// newRoot returns the root command with the global flags, and the commands that env needs below it.
 func (env *Env) newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "syncagent",
@@ -56,6 +72,23 @@ on every host. Each host can write what the policy allows, and all end up with t
 			printHelp(env.Stdout, cmd)
 		}
 	})
+	if root.HasSubCommands() {
+		env.addHelpCommand(root)
+	}
+	version := root.Flags().Bool("version", false, "print the version")
+	overview := root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *version {
+			env.ShowVersion()
+			return nil
+		}
+		return overview(cmd, args)
+	}
+	return root
+}
+
+// addHelpCommand adds `syncagent help`. Cobra has it only beside other commands.
+func (env *Env) addHelpCommand(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
 	help.Short, help.Long, help.Run = "Show help for a command", "", nil
@@ -72,16 +105,6 @@ on every host. Each host can write what the policy allows, and all end up with t
 		printHelp(env.Stdout, cmd) // also without a name: the overview is for --help
 		return nil
 	}
-	version := root.Flags().Bool("version", false, "print the version")
-	overview := root.RunE
-	root.RunE = func(cmd *cobra.Command, args []string) error {
-		if *version {
-			env.ShowVersion()
-			return nil
-		}
-		return overview(cmd, args)
-	}
-	return root
 }
 
 // RareSection is the section of the help that only `syncagent help` lists, so that `syncagent --help` fits on one screen.

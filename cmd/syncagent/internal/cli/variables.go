@@ -104,11 +104,27 @@ func wanted(err error) error {
 // to the commands that they run, and these may call this program. The hooks of ACME clients read SYNCAGENT_CERTS.
 var foreignVariable = lazyregexp.New(`^SYNCAGENT_(VERSION|(.*_)?PORT(_.*)?|(.*_)?SERVICE_.*|STAGED|PREFIX|DIR|CHANGED|WRITE|HOSTS|CERTS|FAILPOINT|FAULT|CLOCK|TEST_.*)$`)
 
-// unknownVariables lists the environment variables that look like ours and set nothing, and those that would set something.
-func (env *Env) unknownVariables() (unknown, known []string) {
+// programVariables lists the environment variables that are set and have the prefix of ours.
+func programVariables() (names []string) {
 	for _, v := range os.Environ() {
 		name, value, _ := strings.Cut(v, "=")
-		if !strings.HasPrefix(name, "SYNCAGENT_") || value == "" || foreignVariable().MatchString(name) {
+		if strings.HasPrefix(name, "SYNCAGENT_") && value != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// setsFlagOf reports whether a variable is that of a flag of the command that runs.
+func setsFlagOf(cmd *cobra.Command, variable string) bool {
+	return slices.ContainsFunc(flagsOf(cmd), func(f *pflag.Flag) bool { return f.Name != "help" && variableFor(cmd, f) == variable })
+}
+
+// unknownVariables returns those of the names that set nothing, and all that would set something. For that it builds every command,
+// unless all names are foreign.
+func (env *Env) unknownVariables(names []string) (unknown, known []string) {
+	for _, name := range names {
+		if foreignVariable().MatchString(name) {
 			continue
 		}
 		if known == nil {
@@ -148,7 +164,7 @@ func noEffect(name, near string) (text string, onlyFile bool) {
 
 // IneffectiveVariables describes environment variables that were meant for this program and have no effect.
 func (env *Env) IneffectiveVariables() (stray []string) {
-	unknown, known := env.unknownVariables()
+	unknown, known := env.unknownVariables(programVariables())
 	for _, name := range unknown {
 		near := usertext.Nearest(name, known)
 		if text, onlyFile := noEffect(name, near); near != "" || onlyFile {
@@ -161,8 +177,12 @@ func (env *Env) IneffectiveVariables() (stray []string) {
 // checkVariables refuses variables that were meant for this command and set nothing. A service has no other way to set a flag, and
 // nobody reads its output: without this a misspelt name takes away a check, or the narrow mode of a key.
 func (env *Env) checkVariables(cmd *cobra.Command) error {
-	unknown, _ := env.unknownVariables()
-	if len(unknown) == 0 || !cmd.HasParent() {
+	if !cmd.HasParent() {
+		return nil
+	}
+	others := slices.DeleteFunc(programVariables(), func(name string) bool { return setsFlagOf(cmd, name) })
+	unknown, _ := env.unknownVariables(others)
+	if len(unknown) == 0 {
 		return nil
 	}
 	isAgent := cmd.CommandPath() == "syncagent agent"

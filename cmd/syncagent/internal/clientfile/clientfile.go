@@ -60,7 +60,8 @@ func Peek(text []byte) (network string, isClient bool, err error) {
 		Network string    `yaml:"network"`
 		Servers yaml.Node `yaml:"servers"`
 	}
-	if checkKeys(text) != nil || yaml.Unmarshal(text, &top) != nil {
+	var document yaml.Node
+	if yaml.Unmarshal(text, &document) != nil || checkKeys(&document) != nil || document.Decode(&top) != nil {
 		isClient = serversLine().Match(text)
 		line := networkLine().FindSubmatch(text)
 		if line == nil {
@@ -78,11 +79,9 @@ func Peek(text []byte) (network string, isClient bool, err error) {
 // maxKeys bounds a mapping. The decoder compares every pair of its keys, and reports each pair that is equal.
 const maxKeys = 50
 
-// checkKeys refuses a text that would take the decoder too long. It leaves errors of syntax to the decoder.
-func checkKeys(text []byte) error {
-	var top yaml.Node
-	_ = yaml.Unmarshal(text, &top) // a node is not decoded
-	for nodes := []*yaml.Node{&top}; len(nodes) > 0; nodes = nodes[1:] {
+// checkKeys refuses a document that would take the decoder too long.
+func checkKeys(document *yaml.Node) error {
+	for nodes := []*yaml.Node{document}; len(nodes) > 0; nodes = nodes[1:] {
 		n := nodes[0]
 		if n.Kind == yaml.MappingNode && len(n.Content) > 2*maxKeys {
 			return fmt.Errorf("line %d: more than %d settings", n.Line, maxKeys)
@@ -94,7 +93,9 @@ func checkKeys(text []byte) error {
 
 // Parse returns the client file that has this name and text.
 func Parse(name string, text []byte) (*File, error) {
-	if err := checkKeys(text); err != nil {
+	var document yaml.Node
+	_ = yaml.Unmarshal(text, &document) // the decoder reports errors of syntax
+	if err := checkKeys(&document); err != nil {
 		return nil, err
 	}
 	f := &File{}

@@ -26,44 +26,49 @@ func Add(env *cli.Env, root *cobra.Command) {
 		strings.Join(ofHosts, ", ") + ".\n\n" + root.Long
 	root.Example = "  syncagent ls /conf --server https://web1:7426 --ca ca.crt --key-file me.key"
 	root.Annotations = cli.Manual("remote.md")
-	section(root, "data", "Read and write:",
-		valuecmd.Put(env),
-		valuecmd.Get(env),
-		valuecmd.Ls(env),
-		valuecmd.Rm(env),
-		valuecmd.Edit(env),
-		valuecmd.Cp(env),
-		valuecmd.Mv(env),
-		valuecmd.Diff(env),
-		valuecmd.Watch(env),
-		deploycmd.Log(env),
-		deploycmd.Undo(env),
-		valuecmd.History(env),
-		valuecmd.Restore(env),
-		erasecmd.Erase(env),
-		datacmd.Import(env, nil),
-		datacmd.Export(env),
-	)
-	config := nest(hostcmd.Config(), hostcmd.ConfigClient(env))
-	config.Short, config.Example = "Make a client file", ""
-	addOfHosts(config, "check", "prepare", "schema", "show")
-	section(root, "setup", "Hosts and rights:",
-		statuscmd.Hosts(env),
-		aclCommand(env),
-		config,
-		nest(hostcmd.ID(env),
-			hostcmd.IDNew(env),
+	top(env, root, "data", "Read and write:", builders{
+		"put":     valuecmd.Put,
+		"get":     valuecmd.Get,
+		"ls":      valuecmd.Ls,
+		"rm":      valuecmd.Rm,
+		"edit":    valuecmd.Edit,
+		"cp":      valuecmd.Cp,
+		"mv":      valuecmd.Mv,
+		"diff":    valuecmd.Diff,
+		"watch":   valuecmd.Watch,
+		"log":     deploycmd.Log,
+		"undo":    deploycmd.Undo,
+		"history": valuecmd.History,
+		"restore": valuecmd.Restore,
+		"erase":   erasecmd.Erase,
+		"import":  importCommand(nil),
+		"export":  datacmd.Export,
+	})
+	top(env, root, "setup", "Hosts and rights:", builders{
+		"hosts":  statuscmd.Hosts,
+		"acl":    aclCommand,
+		"config": configCommand,
+		"id": nest(hostcmd.ID,
+			hostcmd.IDNew,
 		),
-	)
-	section(root, cli.RareSection, "Less often:",
-		valuecmd.Batch(env),
-		hostcmd.Token(env),
-		completionCommand(env),
-		manpageCommand(env),
-		versionCommand(env),
-	)
+	})
+	top(env, root, cli.RareSection, "Less often:", builders{
+		"batch":      valuecmd.Batch,
+		"token":      hostcmd.Token,
+		"completion": completionCommand,
+		"manpage":    manpageCommand,
+		"version":    versionCommand,
+	})
 	root.SetHelpCommandGroupID(cli.RareSection)
 	addOfHosts(root, ofHosts...)
+}
+
+// configCommand returns the part of `syncagent config` that a client has.
+func configCommand(env *cli.Env) *cobra.Command {
+	config := nest(hostcmd.Config, hostcmd.ConfigClient)(env)
+	config.Short, config.Example = "Make a client file", ""
+	addOfHosts(config, "check", "prepare", "schema", "show")
+	return config
 }
 
 // addOfHosts adds commands that only say where to find them.

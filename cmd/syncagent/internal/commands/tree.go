@@ -6,6 +6,7 @@ import (
 
 	"syncagent/cmd/syncagent/internal/aclcmd"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/cmd/syncagent/internal/datacmd"
 )
 
 // aclCommand returns the command `syncagent acl` with all below it.
@@ -44,8 +45,35 @@ func section(parent *cobra.Command, id, title string, commands ...*cobra.Command
 	parent.AddCommand(commands...)
 }
 
-// nest adds subcommands to parent, and returns it.
-func nest(parent *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
-	parent.AddCommand(subcommands...)
-	return parent
+// builder makes a command with its flags, and all commands below it.
+type builder = func(*cli.Env) *cobra.Command
+
+// builders has commands by their names.
+type builders map[string]builder
+
+// top adds a section to the root. It builds only the commands that env needs, because all of them would take a tenth of a short run.
+func top(env *cli.Env, root *cobra.Command, id, title string, all builders) {
+	var needed []*cobra.Command
+	for name, build := range all {
+		if env.Needs(name) {
+			needed = append(needed, build(env))
+		}
+	}
+	section(root, id, title, needed...)
+}
+
+// nest returns the builder of parent with subcommands.
+func nest(parent builder, subcommands ...builder) builder {
+	return func(env *cli.Env) *cobra.Command {
+		cmd := parent(env)
+		for _, build := range subcommands {
+			cmd.AddCommand(build(env))
+		}
+		return cmd
+	}
+}
+
+// importCommand returns the builder of `syncagent import`.
+func importCommand(push datacmd.Push) builder {
+	return func(env *cli.Env) *cobra.Command { return datacmd.Import(env, push) }
 }

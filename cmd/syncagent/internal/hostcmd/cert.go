@@ -29,7 +29,7 @@ type certOptions struct {
 }
 
 // Cert returns the command `syncagent cert`.
-func Cert() *cobra.Command {
+func Cert(*cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:        "cert",
 		SuggestFor: []string{"tls"},

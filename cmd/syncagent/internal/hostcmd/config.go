@@ -7,7 +7,7 @@ import (
 )
 
 // Config returns the command `syncagent config`.
-func Config() *cobra.Command {
+func Config(*cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "config",
 		Short: "Check or show the configuration, or make a client file",

@@ -20,7 +20,7 @@ import (
 const drainManual = "registrations.md#drain-a-host"
 
 // Registrations returns the command `syncagent registrations`.
-func Registrations() *cobra.Command {
+func Registrations(*cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:        "registrations",
 		SuggestFor: []string{"drain", "register", "deregister"},

@@ -51,7 +51,7 @@ func unitSays(t *testing.T, text string) {
 // onHost runs a command with the service's configuration.
 func onHost(ctx context.Context, args ...string) (code int, stderr string) {
 	add := func(env *cli.Env, root *cobra.Command) {
-		config := Config()
+		config := Config(env)
 		config.AddCommand(ConfigCheck(env), ConfigPrepare(env))
 		root.AddCommand(Agent(env), Reload(env), config)
 	}

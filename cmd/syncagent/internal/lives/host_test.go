@@ -100,6 +100,9 @@ func (m *machine) connect() {
 // addCommands adds the commands of the program. Its agent runs on the network in memory.
 func (m *machine) addCommands(env *cli.Env, root *cobra.Command) {
 	commands.Add(env, root)
+	if !env.Needs("agent") {
+		return
+	}
 	usual, _, err := root.Find([]string{"agent"})
 	must(m.t, err)
 	root.RemoveCommand(usual)

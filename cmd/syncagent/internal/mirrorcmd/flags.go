@@ -46,10 +46,13 @@ func (f *fileFlags) add(env *cli.Env, cmd *cobra.Command, settings spec.Entry) {
 	cli.GroupFlags(cmd, "containers and your own units", "state-dir", "sign-off")
 }
 
+// placeholders turns the <FILE> of a tag into the `FILE` of a flag's usage.
+var placeholders = strings.NewReplacer("<", "`", ">", "`")
+
 // settingFlag adds the flag of a setting. What it points to is the default.
 func settingFlag(env *cli.Env, cmd *cobra.Command, tag reflect.StructTag, to any) {
 	fl, name := cmd.Flags(), spec.FlagName(tag.Get("yaml"))
-	usage := strings.NewReplacer("<", "`", ">", "`").Replace(tag.Get("flag"))
+	usage := placeholders.Replace(tag.Get("flag"))
 	switch to := to.(type) {
 	case *string:
 		fl.StringVar(to, name, *to, usage)

@@ -21,7 +21,7 @@ import (
 )
 
 // Rollout returns the command `syncagent rollout`.
-func Rollout() *cobra.Command {
+func Rollout(*cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:         "rollout",
 		Short:       "Change files on a few hosts first, then on all",
