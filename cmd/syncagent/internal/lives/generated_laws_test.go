@@ -139,13 +139,14 @@ func (h *history) requireProgress() {
 // lacks says what keeps an application from running some values, given the runs so far; empty: nothing.
 func (a *app) lacks(values stock, runs []appRun) string {
 	want, has, loaded := a.wants(values), a.files(), lastRun(runs, a, restartCommand)
-	probed := lastRun(runs, a, probeCommand)
+	restart := lastIndex(runs, func(r appRun) bool { return r.app == a && r.command == restartCommand })
+	probed := lastRun(runs[restart+1:], a, probeCommand) // by their order, because a probe and a restart can have the same time
 	switch {
 	case !maps.Equal(has, want):
 		return fmt.Sprintf("%s has the files %v, want %v", a, has, want)
 	case a.onChange && (!loaded.passed() || !slices.Equal(loaded.words, want.words())):
 		return fmt.Sprintf("%s runs %v (%s), want %v", a, loaded.words, loaded.result, want.words())
-	case probed.at >= loaded.at && probed.failed():
+	case probed.failed():
 		return fmt.Sprintf("%v has failed", probed)
 	}
 	return ""
