@@ -33,6 +33,10 @@ type Value struct {
 	Warning string    // set: why the content may not be what was meant
 	Expires time.Time // zero: never
 
+	// OnlyListed says that Expires comes from a list, and that the file does not confirm it. The list may be that of an earlier export
+	// into the same directory, and the value may have become permanent since.
+	OnlyListed bool
+
 	Mode    *uint32     // permission bits that were chosen for the value
 	Chosen  bool        // the user has given Mode, so nothing else counts
 	File    fs.FileMode // those of a file, which its umask may have chosen

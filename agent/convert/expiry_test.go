@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "syncagent/agent/api/v1"
@@ -36,19 +37,29 @@ func TestImportOfAnExportedFileWithAnExpiry(t *testing.T) {
 		name    string
 		expires time.Time
 		files   map[string]string // that are replaced, and so lose their attributes
+		inPlace string            // the new content of the file, which keeps its attribute
 		want    Value
 		leftOut string
 	}{
 		{name: "copied", expires: future, files: map[string]string{"guest": "key"}, want: Value{Expires: future}},
 		{name: "edited", expires: future, files: map[string]string{"guest": "other"}, want: Value{Expires: future}},
-		{name: "expired", expires: past, files: map[string]string{"guest": "key"}, want: Value{Expires: past, Remark: Expired}},
-		{name: "expired and edited", expires: past, files: map[string]string{"guest": "other"}, want: Value{Expires: past}, leftOut: "has changed"},
+		{name: "expired", expires: past, want: Value{Expires: past, Remark: Expired}},
+		{name: "expired and edited", expires: past, inPlace: "other", want: Value{Expires: past}, leftOut: "has changed"},
+		{name: "expired and replaced", expires: past, files: map[string]string{"guest": "key"}, want: Value{Expires: past}, leftOut: "may be older"},
 		{name: "made permanent", expires: past, files: map[string]string{expiryList: `{"name":"guest","expires":""}`}},
 		{name: "damaged list", expires: future, files: map[string]string{expiryList: `{"name":"gu`}, leftOut: "no valid list"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			ssh := exportGuest(t, test.expires)
+			if _, err := unix.Getxattr(filepath.Join(ssh, "guest"), expiryAttribute, nil); err != nil && test.files == nil {
+				t.Skipf("the file has no attribute: %v", err)
+			}
+			if test.inPlace != "" {
+				if err := os.WriteFile(filepath.Join(ssh, "guest"), []byte(test.inPlace), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
 			for name, text := range test.files {
 				name = filepath.Join(ssh, name)
 				if err := errors.Join(os.Remove(name), os.WriteFile(name, []byte(text), 0o600)); err != nil {

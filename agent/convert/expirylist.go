@@ -2,7 +2,6 @@ package convert
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -53,28 +52,51 @@ func (l ExpiryLists) add(dir string, list io.Reader) error {
 	}
 }
 
-var errEditedExpired = errors.New("it has changed since its export, but its expiry has passed; " +
-	`in the file ` + expiryList + ` beside it, set "expires" to a later time, or to "" for never`)
+const editList = `in the file ` + expiryList + ` beside it, set "expires" to a later time, or to "" for never`
 
-// apply gives a file its listed expiry, in place of that of its attribute. An expired file is left out with a mere remark, unless
-// somebody has edited it and would miss it.
+var (
+	errEditedExpired = errors.New("it has changed since its export, but its expiry has passed; " + editList)
+	errListedExpired = errors.New("its listed expiry has passed, but the list may be older than the file; remove the file, or " + editList)
+
+	// ErrListedPermanent is why a value with OnlyListed may not replace one that never expires.
+	ErrListedPermanent = errors.New("its value never expires, but the file " + expiryList + " beside it has an expiry, perhaps from an earlier export; " +
+		`set "expires" to "" there, or first give the value a TTL`)
+)
+
+// apply gives a file its listed expiry, in place of that of its attribute. An expired file is left out with a mere remark only if nobody
+// can miss it: its attribute agrees with the list, and it has not been edited.
 func (l ExpiryLists) apply(v *Value) {
 	line, listed := l[v.Name]
 	if !listed || v.LeftOut != nil {
 		return
 	}
+	own := v.Expires
 	v.Expires = time.Time{}
 	v.Remark = ""
 	v.setExpiry(line.Expires)
-	if v.Remark != Expired || v.Content == nil {
+	v.OnlyListed = !v.Expires.IsZero() && !v.Expires.Equal(own)
+	if v.Remark != Expired {
 		return
 	}
-	sum := sha256.New()
-	_, err := io.Copy(sum, v.Content)
-	if err != nil || hex.EncodeToString(sum.Sum(nil)) != line.SHA256 {
-		v.Remark = ""
-		v.LeftOut = cmp.Or(err, errEditedExpired)
+	if v.OnlyListed {
+		v.LeftOut = errListedExpired
+	} else if v.Content != nil {
+		v.LeftOut = line.checkUnedited(v.Content)
 	}
+	if v.LeftOut != nil {
+		v.Remark = ""
+	}
+}
+
+func (line listedExpiry) checkUnedited(content io.Reader) error {
+	sum := sha256.New()
+	if _, err := io.Copy(sum, content); err != nil {
+		return err
+	}
+	if hex.EncodeToString(sum.Sum(nil)) != line.SHA256 {
+		return errEditedExpired
+	}
+	return nil
 }
 
 // inArchive returns fn for the members of an archive. It takes the lists out, and applies those that it has seen so far.

@@ -103,6 +103,11 @@ func after(put *apiv1.PutRequest, v *convert.Value, old shown, sum [sha256.Size]
 	return next
 }
 
+// endsPermanent reports whether a value that never expires would get an expiry for which there is only the word of a list.
+func endsPermanent(v *convert.Value, old shown) bool {
+	return v.OnlyListed && old != (shown{}) && old.expires == 0
+}
+
 // modeOf returns the mode that a put gives its path, 0 for none. With nil the path keeps its mode.
 func modeOf(put *apiv1.PutRequest) *uint32 {
 	if put.GetDefaultMode() {
@@ -160,6 +165,14 @@ func (i *Importer) compareBatch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, path := range paths {
+		if v := i.waits[path]; endsPermanent(v.Value, have[path]) {
+			if err := i.skip(path, v.Name, convert.ErrListedPermanent); err != nil {
+				return err
+			}
+		}
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return endsPermanent(i.waits[path].Value, have[path]) })
 	maps.DeleteFunc(i.waits, func(path string, _ incoming) bool {
 		_, stays := slices.BinarySearch(paths, path)
 		return !stays

@@ -42,6 +42,9 @@ func (i *Importer) putLarge(ctx context.Context, path string, v *convert.Value, 
 	if left, err := i.withoutRegistered(ctx, []string{path}, have); len(left) == 0 {
 		return err
 	}
+	if endsPermanent(v, have[path]) {
+		return i.skip(path, v.Name, convert.ErrListedPermanent)
+	}
 	// A host with a higher limit may have stored the same content, which is no reason to fail.
 	if size := i.excessSize(ctx, path, v); size > 0 && (have[path] == shown{} || size > record.MaxValue) {
 		return i.refuseUnread(path, v, have[path], size)
