@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -50,6 +51,9 @@ type Finding struct {
 // version is that of the caller.
 func Diagnose(ctx context.Context, c config.Config, client *client.Client, version string) []Finding {
 	d := diagnosis{config: c, version: version}
+	if c.File == config.SystemFile {
+		d.envDir = filepath.Dir(c.File)
+	}
 	if key, err := keys.Load(c.IdentityFile()); err == nil {
 		d.identify = func(ctx context.Context, network, address string) (record.PublicKey, error) {
 			return p2p.Answering(ctx, key, network, address)
@@ -79,6 +83,9 @@ type diagnosis struct {
 	identify  func(ctx context.Context, network, address string) (record.PublicKey, error) // nil: cannot tell
 	connected bool                                                                         // the agent has a connection to a peer
 	findings  []Finding
+
+	// envDir is where the agent looks for .env files. It is empty unless config is the system's, because a copy has no such files beside it.
+	envDir string
 }
 
 func (d *diagnosis) ok(check, format string, args ...any) {
