@@ -66,10 +66,10 @@ func CheckPrefix(ctx context.Context, agent *client.Client, prefix string) error
 	return api.Errorf(api.CodeNotFound, "nothing at or below %s, not even a deleted value", prefix).WithHint("check the prefix with `syncagent ls`")
 }
 
-// CheckPlaceholders fails for the prefix of a mirror that has a word in braces other than {self}, unless the store may have such paths.
+// CheckPlaceholders fails for the prefix of a mirror that has another word for the host than {self}, unless the store may have such paths.
 // With /hosts/{hostname}, no host would get its files, and hosts that publish would overwrite each other's.
 func CheckPlaceholders(ctx context.Context, agent *client.Client, prefix string) error {
-	word := placeholder.Unknown(prefix, selfpath.Word)
+	word := placeholder.OfHost(prefix, selfpath.Word)
 	if word == "" {
 		return nil
 	}

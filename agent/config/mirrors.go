@@ -36,7 +36,7 @@ func (c *Config) checkMirrors(k *check, names map[string]string) {
 		}
 		k.entry(&m, key)
 		k.name(names, key, m.Title())
-		if word := placeholder.Unknown(m.Prefix, selfpath.Word); word != "" && k.from != fromServices { // see batch.CheckPlaceholders for those
+		if word := placeholder.OfHost(m.Prefix, selfpath.Word); word != "" && k.from != fromServices { // see batch.CheckPlaceholders for those
 			k.warnings = append(k.warnings, Fault{Key: key + ".prefix", Message: word + " is taken literally: only " + selfpath.Word + " is filled in"})
 		}
 	}

@@ -31,6 +31,20 @@ func Unknown(text string, known ...string) string {
 	return ""
 }
 
+// hostWord matches the words that plainly mean the host.
+var hostWord = lazyregexp.New(`(?i)^[${ .]*(self|fqdn|name|(host|node)([_-]?name)?)[ }]*$`)
+
+// OfHost is Unknown for the words that mean the host. Others, such as {id}, are ordinary text.
+func OfHost(text string, known ...string) string {
+	for {
+		found := Unknown(text, known...)
+		if found == "" || hostWord().MatchString(found) {
+			return found
+		}
+		_, text, _ = strings.Cut(text, found)
+	}
+}
+
 // Check returns an error for what Unknown finds.
 func Check(text string, known ...string) error {
 	found := Unknown(text, known...)

@@ -40,3 +40,14 @@ func TestKnownPlaceholderInAnotherNotationIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyWordsForTheHostAreOfHost(t *testing.T) {
+	for text, want := range map[string]string{
+		"/api/{id}": "", "/{GUID}/{self}": "", "/{namespace}": "", "/{hostname}": "{hostname}", "/{id}/{NODE_NAME}": "{NODE_NAME}",
+		"/${self}": "${self}", "/{{self}}": "{{self}}", "/{{ .Host }}": "{ .Host }",
+	} {
+		if got := OfHost(text, "{self}"); got != want {
+			t.Errorf("%s has %q, want %q", text, got, want)
+		}
+	}
+}
