@@ -15,6 +15,7 @@ import (
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/alarmcode"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 	"syncagent/internal/text/printable"
 )
@@ -146,6 +147,9 @@ func ofTemplate(a *apiv1.Alarm, m *apiv1.Mirror) string {
 	}
 	if code == alarmcode.ExpiryUnset { // the file is up to date
 		return "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"
+	}
+	if code == alarmcode.MirrorGone {
+		return holdup.Reason{Kind: holdup.ServiceStopped}.String()
 	}
 	if m.GetCause() == alarmcode.CauseEnded {
 		return "its service has ended, and has left a file with values that the policy no longer lets this host read"

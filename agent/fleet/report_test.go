@@ -27,6 +27,7 @@ func TestReportQuotesNoTemplate(t *testing.T) {
 		{"mirror-incomplete", "no value at /public/a", "no value at /public/a"},
 		{"mirror-incomplete", "", general},
 		{"trigger-failed", "no value at /public/a", general},
+		{"mirror-gone", "", "its service does not run: the files stay as they are"},
 		{"expiry-unset", "", "it has renewed values, which would expire during a network partition or an outage of the agent: syncagent status there names them"},
 	} {
 		m := &apiv1.Mirror{Name: "motd", Prefix: "/public", Mode: api.ModeTemplate, State: "incomplete", PublicError: c.public}
