@@ -119,6 +119,7 @@ func troubleShop(b balancers) {
 	web3.must(notesItsStop)
 	_, _ = web3.run("systemctl poweroff") // it may end its own shell
 	b.host("web1").soon("syncagent history " + path + " | grep delete")
+	b.run("lab", "timeout 90 sh -c 'until [ -s /mnt/web3/root/var/lib/at-stop ]; do sleep 0.2; done'") // nginx stops after the delete
 	web3.stop()
 	if err := web3.boot(); err != nil {
 		b.t.Fatal(err)
