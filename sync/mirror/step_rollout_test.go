@@ -179,3 +179,32 @@ func TestEditThatAFinishedRolloutReplacedIsNotKept(t *testing.T) {
 	eventually(t, "the copy goes", func() bool { return !saved() })
 	g.await("site=new")
 }
+
+func TestEndOfARolloutDoesNotLoadARefusedFileAgain(t *testing.T) {
+	t.Parallel()
+	for logo, wantTries := range map[string]int{"2": 1, "3": 2} { // other bytes may be the repair
+		t.Run(logo, func(t *testing.T) {
+			t.Parallel()
+			g := newGuardedBench(t, "rollback")
+			g.stopBadSite(put("/p/logo", "1"))
+			awaitRefusal := func(logo string) {
+				g.restart()
+				eventually(t, "the site is refused beside the logo", func() bool {
+					return g.m.Status().State == StateIncomplete && stateOf(g.dir) == "logo="+logo+" site=good"
+				})
+				g.stop()
+			}
+			g.stop()
+			before := len(g.runs())
+			g.src.begin(put("/p/logo", "2"))
+			awaitRefusal("2")
+			g.src.rolledOut = nil // the rollout ends
+			g.src.writeFor(Rollout, put("/p/logo", logo))
+			awaitRefusal(logo)
+			tries := slices.DeleteFunc(g.runs()[before:], func(state string) bool { return !strings.Contains(state, "bad") })
+			if len(tries) != wantTries {
+				t.Errorf("the command saw %q, want %d tries of the bad site", g.runs()[before:], wantTries)
+			}
+		})
+	}
+}

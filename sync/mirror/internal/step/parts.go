@@ -48,7 +48,7 @@ func (s *Stepper) isRollout(why Cause) bool { return why == Rollout || (why == M
 type parts struct {
 	change, exempt, duties []plan.Item
 	differences            []difference // of change
-	moves                  bool         // exempt or duties change a value, other than by its expiry or a renewal
+	moves                  bool         // exempt or duties change a value, other than by its expiry, a renewal or the end of its rollout
 	expired                bool         // they do by one of these
 	rollout                []difference // the values of a rollout in exempt or lastGood
 	// lastGood are steps for paths that stay at their last good state, in place of their items in change and exempt. They are
@@ -91,6 +91,10 @@ func (all *parts) partialSteps(composed bool) (exempt, duties step) {
 // divide sorts the writes and removals of a plan into parts.
 func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err error) {
 	before := s.beforeRollouts(func(path string) Cause { return s.causes[s.relative(path)] })
+	stored, err := s.onlyStored(ctx, items)
+	if err != nil {
+		return all, err
+	}
 	for _, i := range items {
 		why := s.rollout.cause(s.causes[i.Path], s.planned(i))
 		if s.isRollout(why) {
@@ -108,7 +112,8 @@ func (s *Stepper) divide(ctx context.Context, items []plan.Item) (all parts, err
 			all.duties = append(all.duties, i)
 			all.moves = all.moves || in == partDuty && why != Expired
 		case in == partExempt, s.confirmed[i.Path]:
-			all.exempt, all.moves = append(all.exempt, i), true
+			all.exempt = append(all.exempt, i)
+			all.moves = all.moves || !stored[i.Path]
 		default:
 			all.change = append(all.change, i)
 		}

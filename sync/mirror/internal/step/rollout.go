@@ -8,6 +8,7 @@ import (
 
 	"syncagent/internal/record"
 	"syncagent/sync/mirror/internal/journal"
+	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/plan"
 )
 
@@ -181,6 +182,22 @@ func (s *Stepper) forgetRollouts(ctx context.Context) error {
 		return err
 	}
 	return s.o.Journal.SetRollouts(all)
+}
+
+// onlyStored returns the paths at which a rollout brings the file that is in place, as it does when it stores its values at the end.
+// Their new versions repair nothing, so a refused change is not tried again for them. It reads no value unless something is refused.
+func (s *Stepper) onlyStored(ctx context.Context, items []plan.Item) (layout.Set, error) {
+	if s.o.Composer != nil || !s.o.Journal.Summary().Refuses() { // the version of a composed file stays with its text
+		return layout.Set{}, nil
+	}
+	var intact []plan.Item
+	for _, i := range items {
+		isIntact := i.OnDisk.SameAsBase && i.OnDisk.AttrsOK && i.Base.Left == nil
+		if i.HasDesired && isIntact && s.isRollout(s.causes[i.Path]) {
+			intact = append(intact, i)
+		}
+	}
+	return s.o.Dir.SameContent(ctx, intact)
 }
 
 // beforeRollouts returns what paths had before a rollout that was taken back, where that is not what the source shows.
