@@ -38,10 +38,15 @@ func (a *app) isChangedBy(d *deploy) bool {
 	return !slices.Equal(a.wants(d.after()).words(), a.wants(d.before).words())
 }
 
+// hadFilesBefore reports whether an application had got its first files when a deploy began. Those take no turn.
+func (h *history) hadFilesBefore(a *app, d *deploy) bool {
+	return a.node.joined < h.opened || slices.ContainsFunc(h.book.all(), func(r appRun) bool { return r.app == a && r.at < d.began })
+}
+
 // turnsOf returns the turns of a deploy that began before a time, in their order.
 func (h *history) turnsOf(d *deploy, until time.Duration) (turns []turn) {
 	runs := those(h.book.since(d.began), func(r appRun) bool { return r.at < until })
-	for _, a := range those(h.apps(), func(a *app) bool { return a.isChangedBy(d) && a.node.joined < h.opened }) {
+	for _, a := range those(h.apps(), func(a *app) bool { return a.isChangedBy(d) && h.hadFilesBefore(a, d) }) {
 		text := a.wants(d.after()).words()
 		own := those(runs, func(r appRun) bool { return r.app == a && slices.Equal(r.words, text) })
 		if len(own) == 0 {
