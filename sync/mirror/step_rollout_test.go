@@ -208,3 +208,17 @@ func TestEndOfARolloutDoesNotLoadARefusedFileAgain(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusedRolloutIsTriedWithTheStoppedChange(t *testing.T) {
+	t.Parallel()
+	g := newGuardedBench(t, "rollback")
+	g.src.write(put("/p/crt", "1"), put("/p/key", "1"))
+	g.restart()
+	g.await("crt=1 key=1")
+	g.src.write(put("/p/crt", "2"))
+	g.awaitStopped(1)
+	g.stop()
+	g.src.begin(put("/p/key", "2"))
+	g.restart()
+	g.awaitInTurn("crt=2 key=2")
+}

@@ -96,7 +96,17 @@ func (h *history) mayTryAgain(w *word, tried, back, again appRun) bool {
 	}
 	verdict := back.ended + a.startsIn + a.hold + reaction
 	stopsMirror := func(k troubleKind) bool { return k.stopsAgent() || k == servicesOff }
-	return slices.ContainsFunc(h.deploys, isNews) || h.wasForced(a, tried.at, again.at) ||
+	return slices.ContainsFunc(h.deploys, isNews) || h.wasForced(a, tried.at, again.at) || h.joinsStoppedChange(w, tried, again) ||
 		slices.ContainsFunc(between, failsWithout(w, a)) || slices.ContainsFunc(between, isOtherPart) ||
 		slices.ContainsFunc(h.book.all(), mayRepairOtherPart) || h.troubled(a.node, tried.at, verdict, stopsMirror)
+}
+
+// joinsStoppedChange reports whether a restart is the first with both the word of a rollout and an earlier bad word. The rollout asks for
+// that try of the stopped change, because each of the two may need the other.
+func (h *history) joinsStoppedChange(w *word, tried, again appRun) bool {
+	isStopped := func(o *word) bool { return o.deploy.began < w.deploy.began && !tried.has(o) }
+	isSame := func(r appRun) bool {
+		return r.app == again.app && r.command == restartCommand && r.at < again.at && slices.Equal(r.words, again.words)
+	}
+	return w.deploy.isRollout() && slices.ContainsFunc(h.harmIn(again), isStopped) && !slices.ContainsFunc(h.book.all(), isSame)
 }
