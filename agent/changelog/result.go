@@ -12,6 +12,7 @@ import (
 	"syncagent/acl"
 	"syncagent/agent/api/reasons"
 	apiv1 "syncagent/agent/api/v1"
+	"syncagent/internal/holdup"
 	"syncagent/internal/record"
 )
 
@@ -85,8 +86,8 @@ func (t *tally) add(answer *apiv1.WaitResponse) {
 		soFar, known := t.live[h.GetName()]
 		t.live[h.GetName()] = done && (soFar || !known)
 		switch reason := reasons.Of(h.GetReason()); {
-		case done || !stored || h.GetError() == "":
-		case !reason.Held:
+		case done || !stored:
+		case reason.Kind == holdup.Failed && !reason.Held: // a mirror that is switched off has judged nothing
 			t.refused = append(t.refused, h.GetName())
 		case reason.StoppedBy() != "":
 			t.refused = append(t.refused, reason.StoppedBy())
