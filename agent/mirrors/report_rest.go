@@ -56,10 +56,10 @@ func (r *reporter) hasNews() bool {
 	return !bytes.Equal(r.idle, r.one.idleState(&now, r.one.report(now, false)))
 }
 
-// mayRest reports whether neither side has anything to say after a report. An agent of 0.10.0 knows no rest.
+// mayRest reports whether the last report was idle, and has left nothing to answer. An agent of 0.10.0 knows no rest.
 func (r *reporter) mayRest() bool {
 	agentCan := r.received.GetRevision() >= state.ReportRevision && r.agent.HTTP() != nil
-	return agentCan && r.idle != nil && len(r.answers) == 0 && r.result == nil && !r.hasNews()
+	return agentCan && r.idle != nil && len(r.answers) == 0 && r.result == nil
 }
 
 // rest returns when the next report is due.
@@ -69,6 +69,9 @@ func (r *reporter) rest(ctx context.Context, events state.MirrorEvents) {
 		return
 	}
 	defer r.one.resting.finish()
+	if r.hasNews() { // only now, since ReportNow does nothing before the rest has begun
+		return
+	}
 	signs, over := r.openRest(ctx)
 	defer func() {
 		_ = signs.Close() // it never fails
