@@ -43,12 +43,19 @@ func (h *history) hadFilesBefore(a *app, d *deploy) bool {
 	return a.node.joined < h.opened || slices.ContainsFunc(h.book.all(), func(r appRun) bool { return r.app == a && r.at < d.began })
 }
 
+// testsBesideEdit reports whether a run has all that a deploy writes for its application, while a local edit may alter other files.
+func (h *history) testsBesideEdit(r appRun, d *deploy) bool {
+	written := those(d.change.paths(), r.app.uses)
+	isMissing := func(path string) bool { return d.change[path] == nil || !r.has(d.change[path]) }
+	return h.wasEdited(r.app, d.began, r.at) && len(written) > 0 && !slices.ContainsFunc(written, isMissing)
+}
+
 // turnsOf returns the turns of a deploy that began before a time, in their order.
 func (h *history) turnsOf(d *deploy, until time.Duration) (turns []turn) {
 	runs := those(h.book.since(d.began), func(r appRun) bool { return r.at < until })
 	for _, a := range those(h.apps(), func(a *app) bool { return a.isChangedBy(d) && h.hadFilesBefore(a, d) }) {
 		text := a.wants(d.after()).words()
-		own := those(runs, func(r appRun) bool { return r.app == a && slices.Equal(r.words, text) })
+		own := those(runs, func(r appRun) bool { return r.app == a && (slices.Equal(r.words, text) || h.testsBesideEdit(r, d)) })
 		if len(own) == 0 {
 			continue
 		}
