@@ -61,6 +61,9 @@ func TestHelpKnowsAllCommandsWhicheverTheLineNames(t *testing.T) {
 
 // Every command pays for the initialisation of all packages with time, and every service with memory.
 func TestInitialisationAllocatesLittle(t *testing.T) {
+	if hasRaceDetector() {
+		t.Skip("with the race detector, the packages allocate far more")
+	}
 	const budget = 2100 << 10
 	cmd := exec.Command("syncagent", "version") // testscript has put it into PATH
 	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")
