@@ -42,7 +42,7 @@ func TestG16_SpareCopyOutlastsNeitherAValueNorItsMirror(t *testing.T) {
 		t.Error("the spare has outlived its mirror")
 	}
 	must(t, os.Mkdir(spare, 0o700)) // as after a crash
-	defer os.Remove(spare) //nolint:errcheck // a leftover fails no other test
+	defer os.Remove(spare)          //nolint:errcheck // a leftover fails no other test
 	if left := copiesOf(t, m, "/p/secret").Leftovers; len(left) != 1 {
 		t.Errorf("an erasure finds %q", left)
 	}
