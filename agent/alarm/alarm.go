@@ -37,7 +37,7 @@ type Alarm struct {
 	Reason   holdup.Reason // the fields of the failure or the wait that Message names; may be zero
 	Deadline time.Time     // see apiv1.Alarm; may be zero
 
-	// Name and Position are those of a registration, see apiv1.Alarm. The alarms of mirrors get theirs from NameMirrors.
+	// Name and Position identify a registration; see apiv1.Alarm. NameMirrors fills them in for mirrors.
 	Name, Position string
 }
 

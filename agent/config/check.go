@@ -38,7 +38,7 @@ const wantName = "want 1 to 63 letters, digits, dots, dashes and underscores, no
 
 var namePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-// isName reports whether a text is what wantName asks for. With the length in it, the pattern would be slow to compile.
+// isName reports whether a text is a valid name. The pattern leaves out the length, which would make it slow to compile.
 func isName(text string) bool { return len(text) <= 63 && namePattern().MatchString(text) }
 
 // check collects faults. Those with which an agent starts all the same are added by missing.
