@@ -30,6 +30,7 @@ var (
 // crashCase is a mirror that has agreed with its source, and something new that it has to do.
 type crashCase struct {
 	name   string
+	dir    string // of the mirror, on the simulated disk
 	opt    func(*Options)
 	src    []op // before
 	local  map[string]string
@@ -125,7 +126,7 @@ func (c *crashCase) source() *fakeSource {
 func (c *crashCase) mirror(t *testing.T, src *fakeSource, d *crashDisk) *Mirror {
 	t.Helper()
 	o := Options{
-		Prefix: "/p", Dir: "/m/out", StateDir: "/m/state", Log: slog.New(slog.DiscardHandler), MaxDelete: 1,
+		Prefix: "/p", Dir: c.dir, StateDir: "/m/state", Log: slog.New(slog.DiscardHandler), MaxDelete: 1,
 		Triggers: trigger.New(trigger.Options{Specs: []trigger.Spec{{Name: "t", Path: "/p", Args: []string{"true"}, Timeout: time.Minute}}}),
 	}
 	if c.opt != nil {
@@ -175,7 +176,7 @@ func once(m *Mirror) (due map[string]journal.Mark, err error) {
 func (c *crashCase) begin(t *testing.T) *crashDisk {
 	t.Helper()
 	d := newCrashDisk()
-	if err := errors.Join(d.MkdirAll("/m/out", 0o755), d.put("/m/out", c.local)); err != nil {
+	if err := errors.Join(d.MkdirAll(c.dir, 0o755), d.put(c.dir, c.local)); err != nil {
 		t.Fatal(err)
 	}
 	src := c.source()
@@ -186,11 +187,11 @@ func (c *crashCase) begin(t *testing.T) *crashDisk {
 	if err := m.Once(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.put("/m/out", c.edits); err != nil {
+	if err := d.put(c.dir, c.edits); err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range c.gone {
-		up, err := d.OpenDir("/m/out/" + layout.Parent(p))
+		up, err := d.OpenDir(c.dir + "/" + layout.Parent(p))
 		err = errors.Join(err, up.Remove(layout.Name(p)))
 		if err != nil {
 			t.Fatal(err)
@@ -222,7 +223,7 @@ func (c *crashCase) agreed(t *testing.T) *fakeSource {
 
 func (c *crashCase) localDisk(t *testing.T) *crashDisk {
 	d := newCrashDisk()
-	if err := errors.Join(d.MkdirAll("/m/out", 0o755), d.put("/m/out", c.local)); err != nil {
+	if err := errors.Join(d.MkdirAll(c.dir, 0o755), d.put(c.dir, c.local)); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -315,6 +316,7 @@ func TestG8_G9_CrashAtEveryOperation(t *testing.T) {
 	for _, c := range crashCases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
+			c.dir = t.TempDir() // without a real directory of this name, a check gets no view
 			c.fill()
 			c.run(t)
 		})
@@ -325,7 +327,7 @@ func (c *crashCase) run(t *testing.T) {
 	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	start := c.begin(t)
-	before, tried := start.seen("/m/out"), start.seen("/m/out")
+	before, tried := start.seen(c.dir), start.seen(c.dir)
 	whole := start.after(nothingIsLost)
 	m := c.mirror(t, c.agreed(t), whole)
 	if _, err := once(m); err != nil && !c.stays {
@@ -340,7 +342,7 @@ func (c *crashCase) run(t *testing.T) {
 	if c.lost {
 		tried = c.unconfirmed(t, start)
 	}
-	operations, after := whole.ops.Load(), whole.seen("/m/out")
+	operations, after := whole.ops.Load(), whole.seen(c.dir)
 	if c.stays && !maps.Equal(before, after) {
 		t.Fatalf("it does not go back: %s, before %s", show(after), show(before))
 	}
@@ -369,8 +371,8 @@ func (c *crashCase) check(t *testing.T, src *fakeSource, d *crashDisk, states []
 	before, after := states[0], states[1]
 	wanted := src.tree()
 	src = src.clone()
-	swapped := len(d.generations("/m/out")) > 0
-	if err := onlyWhole(d.seen("/m/out"), states, swapped); err != nil {
+	swapped := len(d.generations(c.dir)) > 0
+	if err := onlyWhole(d.seen(c.dir), states, swapped); err != nil {
 		return fmt.Errorf("after the crash: %w", err)
 	}
 	if !c.stays && !c.writes {
@@ -384,7 +386,7 @@ func (c *crashCase) check(t *testing.T, src *fakeSource, d *crashDisk, states []
 			d.stopAt = 0 // it got through
 		}
 		d = d.after(random(r))
-		if err := onlyWhole(d.seen("/m/out"), states, swapped); err != nil {
+		if err := onlyWhole(d.seen(c.dir), states, swapped); err != nil {
 			return fmt.Errorf("after the second crash: %w", err)
 		}
 	}
@@ -392,10 +394,10 @@ func (c *crashCase) check(t *testing.T, src *fakeSource, d *crashDisk, states []
 	if err != nil && (!c.stays || !errors.Is(err, ErrIncomplete)) {
 		return err
 	}
-	if got := d.seen("/m/out"); !maps.Equal(got, after) {
+	if got := d.seen(c.dir); !maps.Equal(got, after) {
 		return fmt.Errorf("the next run makes it %s, want %s", show(got), show(after))
 	}
-	if left := d.leftovers("/m/out"); len(left) > 0 {
+	if left := d.leftovers(c.dir); len(left) > 0 {
 		return fmt.Errorf("left over: %q", left)
 	}
 	if got := src.tree(); !c.writes && !maps.Equal(got, wanted) {
@@ -425,7 +427,7 @@ func (c *crashCase) takenBack(t *testing.T, src *fakeSource, d *crashDisk) error
 	if _, err := once(c.mirror(t, src, d)); err != nil {
 		return err
 	}
-	got := d.seen("/m/out")
+	got := d.seen(c.dir)
 	for p, text := range got {
 		got[p] = text[:strings.LastIndex(text, " ")] // without the mode
 	}
@@ -456,7 +458,7 @@ func (c *crashCase) tried(t *testing.T, start *crashDisk) map[string]string {
 	if _, err := once(m); err != nil {
 		t.Fatal(err)
 	}
-	return d.seen("/m/out")
+	return d.seen(c.dir)
 }
 
 // unconfirmed returns what is seen as long as nobody agrees to removals.
@@ -465,7 +467,7 @@ func (c *crashCase) unconfirmed(t *testing.T, start *crashDisk) map[string]strin
 	if err := c.mirror(t, c.agreed(t), d).Once(t.Context()); !errors.Is(err, ErrRetained) {
 		t.Fatal(err)
 	}
-	return d.seen("/m/out")
+	return d.seen(c.dir)
 }
 
 // clone returns a source in the same state, for one that has not been watched.
@@ -503,7 +505,7 @@ func differing(a, b map[string]string) map[string]struct{} {
 
 func TestSwapRollsBackAcrossMounts(t *testing.T) {
 	t.Parallel()
-	c := crashCase{opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") }, stays: true, apart: true}
+	c := crashCase{dir: "/m/out", opt: func(o *Options) { o.Swap, o.Trial = SwapDirectory, shell("false") }, stays: true, apart: true}
 	c.fill()
 	d := c.begin(t)
 	live := func() string {

@@ -9,7 +9,7 @@ import (
 // A crash never leaves a directory without its mode: whoever reads the files could not reach them.
 func TestDirectoriesHaveTheirModeAfterACrash(t *testing.T) {
 	t.Parallel()
-	c := crashCase{src: []op{put("/p/d/e/b", "1")}, news: []op{}}
+	c := crashCase{dir: "/m/out", src: []op{put("/p/d/e/b", "1")}, news: []op{}}
 	whole := newCrashDisk()
 	if _, err := once(c.mirror(t, c.source(), whole)); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestDirectoriesHaveTheirModeAfterACrash(t *testing.T) {
 func TestWhatIsGoneIsForgotten(t *testing.T) {
 	t.Parallel()
 	for _, swap := range []Swap{SwapFiles, SwapDirectory} {
-		c := crashCase{opt: func(o *Options) { o.Swap = swap }, src: []op{put("/p/a", "1"), put("/p/b", "2")}}
+		c := crashCase{dir: "/m/out", opt: func(o *Options) { o.Swap = swap }, src: []op{put("/p/a", "1"), put("/p/b", "2")}}
 		src, d := c.source(), newCrashDisk()
 		m := c.mirror(t, src, d)
 		for range 2 { // files are known when they were looked at once more

@@ -5,7 +5,7 @@ import "testing"
 // What was read once and looks as before is not read again by every check, and nothing is written.
 func TestCheckReadsNoUnchangedFile(t *testing.T) {
 	t.Parallel()
-	c := &crashCase{}
+	c := &crashCase{dir: "/m/out"}
 	c.fill()
 	d, src := newCrashDisk(), c.source()
 	if err := d.MkdirAll("/m/out", 0o755); err != nil {
