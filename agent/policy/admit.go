@@ -67,7 +67,7 @@ func (a Admit) guard(ctx context.Context, p *change) error {
 			continue
 		}
 		if a.Replace { // the note gives the peer ID too, because a revocation frees the name for the next key
-			p.noteAfterwards(Hosts, "the old key of %s is retired, and is now called %s (%s)", id.Alias, p.next.AliasOf(old), old)
+			p.noteAfterwards("the old key of %s is retired, and is now called %s (%s)", id.Alias, p.next.AliasOf(old), old)
 		}
 		switch {
 		case !offline(old):

@@ -58,7 +58,7 @@ func (p *change) admitGroups(hosts []acl.Identity, o Admit) (text []byte, groups
 		}
 	}
 	if !o.GroupGiven && !now.File.HasGroup(DefaultGroup) {
-		p.note(Hosts, "the policy has no group %s, so the host gets only the rights of *; choose a group with --group", DefaultGroup)
+		p.note("the policy has no group %s, so the host gets only the rights of *; choose a group with --group", DefaultGroup)
 		groups = nil
 	}
 	if len(groups) == 0 {
@@ -77,7 +77,7 @@ func (p *change) admitGroups(hosts []acl.Identity, o Admit) (text []byte, groups
 		if err != nil {
 			return nil, nil, usagef("--group: %v", err)
 		}
-		p.note(Hosts, "%s is a new group; `syncagent acl apply` gives it rules", group)
+		p.note("%s is a new group; `syncagent acl apply` gives it rules", group)
 	}
 	return text, groups, nil
 }

@@ -18,7 +18,7 @@ func (p *change) guardUnreplaced(ctx context.Context, hosts []acl.Identity, orig
 	log := sync.OnceValue(func() []LoggedText {
 		texts, err := p.agent.Log(ctx)
 		if err != nil {
-			p.warn(Unverified, "cannot tell which groups these names had in earlier policies: %v", err)
+			p.warn("cannot tell which groups these names had in earlier policies: %v", err)
 		}
 		return texts
 	})
@@ -32,12 +32,12 @@ func (p *change) guardUnreplaced(ctx context.Context, hosts []acl.Identity, orig
 		case origins[id.Key] != FromJoin && !revoked:
 			return nil, origins[id.Key].RefuseDefaultGroup(id.Alias)
 		case !now.File.HasGroup(DefaultGroup):
-			p.warn(Hosts, "%s replaces no key, and joins no group", id.Alias)
+			p.warn("%s replaces no key, and joins no group", id.Alias)
 		case revoked && !wasHost:
 			return nil, usagef("%s is revoked, so there is no key to replace, and `syncagent acl log` does not show that it was in %s", id.Alias, DefaultGroup).
 				WithHint("name its groups: --group %s for a host, or --group '' for a job that has only the rules of its name", DefaultGroup)
 		default:
-			p.warn(Hosts, "%s replaces no key, and joins %s", id.Alias, DefaultGroup)
+			p.warn("%s replaces no key, and joins %s", id.Alias, DefaultGroup)
 		}
 	}
 	return hosts, nil

@@ -163,26 +163,32 @@ var levelNames = map[Level]string{Note: "note", Warning: "warning", Hint: "hint"
 func describe(findings []Finding) string {
 	var text strings.Builder
 	for _, f := range findings {
-		fmt.Fprintf(&text, "%s %s: %s\n", levelNames[f.Level], f.Kind, f.Text)
+		fmt.Fprintf(&text, "%s: %s\n", levelNames[f.Level], f.Text)
 	}
 	return text.String()
 }
 
-// outline returns the levels and kinds of all that a report says, in the order in which it is shown.
+// opening returns the first words of a finding, which tell it from the others.
+func opening(f Finding) string {
+	words := strings.Fields(f.Text)
+	return strings.Join(words[:min(len(words), 3)], " ")
+}
+
+// outline returns the levels and openings of all that a report says, in the order in which it is shown.
 func outline(r *Report) string {
 	var parts []string
 	for _, f := range r.Findings {
-		parts = append(parts, levelNames[f.Level]+" "+string(f.Kind))
+		parts = append(parts, levelNames[f.Level]+": "+opening(f))
 	}
 	q := r.Question
 	if q == nil {
 		return strings.Join(parts, ", ")
 	}
 	for _, f := range q.Risks {
-		parts = append(parts, "risk "+string(f.Kind))
+		parts = append(parts, "risk: "+opening(f))
 	}
 	for _, f := range q.Warnings {
-		parts = append(parts, "caution "+string(f.Kind))
+		parts = append(parts, "caution: "+opening(f))
 	}
 	if !q.Harmless {
 		parts = append(parts, "ask")

@@ -52,7 +52,7 @@ func (p *change) carryKeeps(ctx context.Context, written, text []byte, o lossOpt
 	e, err := bare.preview(ctx, options)
 	knowsAuthors := err == nil
 	if !knowsAuthors && bare.revokesMore() {
-		p.warn(Unverified, "cannot tell which `keep` lines are for the revoked keys, so none is carried over")
+		p.warn("cannot tell which `keep` lines are for the revoked keys, so none is carried over")
 		return text, nil
 	}
 	var need demand
@@ -63,7 +63,7 @@ func (p *change) carryKeeps(ctx context.Context, written, text []byte, o lossOpt
 		err = p.reopen(ctx, bare, lines, e)
 	}
 	if err != nil {
-		p.warn(Unverified, "cannot tell whether `keep` lines protect versions that this file should void: %v", err)
+		p.warn("cannot tell whether `keep` lines protect versions that this file should void: %v", err)
 	}
 	switch {
 	case !o.routine(bare):
@@ -156,7 +156,7 @@ func (c *carried) add(text []byte, lines []*carriedLine) []byte {
 func (p *change) noteCarried() {
 	keeps := p.carried.keeps
 	if n := len(keeps) - len(p.next.Lacks(&acl.File{Keeps: keeps}).Keeps); n > 0 {
-		p.note(KeepLines, "%s of the policy in force will be carried over; to remove such lines, apply an edited copy from `syncagent acl show`",
+		p.note("%s of the policy in force will be carried over; to remove such lines, apply an edited copy from `syncagent acl show`",
 			api.Counted(n, "`keep` line"))
 	}
 }
@@ -177,8 +177,8 @@ func (p *change) warnOfShielded(e *effect) {
 		shielded.addUpTo(maxShielded, change)
 	}
 	if shielded.Count > 0 {
-		p.warn(KeepLines, "--drop leaves %s unchanged that only carried `keep` lines keep%s", api.Counted(shielded.Count, "path"), shielded.where())
-		p.hint(KeepLines, "`syncagent history PATH` shows who wrote such a value; "+
+		p.warn("--drop leaves %s unchanged that only carried `keep` lines keep%s", api.Counted(shielded.Count, "path"), shielded.where())
+		p.hint("`syncagent history PATH` shows who wrote such a value; " +
 			"to drop it, delete its `keep` line from the output of `syncagent acl show`, and apply that copy with --drop")
 	}
 }

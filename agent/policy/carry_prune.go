@@ -149,7 +149,7 @@ func (s surplusLines) splitOrPrune(p *change, voided []voidedVersion, going map[
 const prunedSuperseded = "superseded versions; a host that still runs one of them behind a stopped change loses that file"
 
 func (r *Report) warnOfPruned(lines int, what string) {
-	r.warn(Room, "the policy is short of room, so this prunes %s for %s", api.Counted(lines, "`keep` line"), what)
+	r.warn("the policy is short of room, so this prunes %s for %s", api.Counted(lines, "`keep` line"), what)
 }
 
 // markedLineSize is the size of a keep line for the history, in bytes.

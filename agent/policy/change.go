@@ -126,11 +126,11 @@ func (p *change) set(text []byte) error {
 		}
 		with, taken, err := acl.Inherit(text, from)
 		if err != nil { // a revocation must not fail for that
-			p.cautionOf(Forks, fmt.Sprintf("cannot take over the lines of %s", NameOf(other)), []string{err.Error()})
+			p.cautionOf(fmt.Sprintf("cannot take over the lines of %s", NameOf(other)), []string{err.Error()})
 			continue
 		}
 		text = with
-		p.cautionOf(Forks, "this takes over from "+NameOf(other), taken.Describe())
+		p.cautionOf("this takes over from "+NameOf(other), taken.Describe())
 	}
 	return p.replace(text)
 }
@@ -156,7 +156,7 @@ func (p *change) listForeignLines(ctx context.Context) error {
 		left = append(left, p.next.Lacks(text.File).Describe()...)
 	}
 	slices.Sort(left)
-	p.cautionOf(Forks, "these lines are void, because no trusted key has signed them; repeat those that you want with `acl revoke` and `acl retire`", slices.Compact(left))
+	p.cautionOf("these lines are void, because no trusted key has signed them; repeat those that you want with `acl revoke` and `acl retire`", slices.Compact(left))
 	if p.now == nil || p.hasSigned(p.now.Signed) {
 		return nil
 	}
@@ -172,6 +172,6 @@ func (p *change) listForeignLines(ctx context.Context) error {
 	if p.goesBack() {
 		from = p.next
 	}
-	p.cautionOf(Forks, "this key signs for the first time what another admin key has added", own.Lacks(from).Describe())
+	p.cautionOf("this key signs for the first time what another admin key has added", own.Lacks(from).Describe())
 	return nil
 }

@@ -77,7 +77,7 @@ func (p *change) guardCuts(ctx context.Context, next services.Outlines, onLoss O
 	}
 	message := printable.Listed("the services file needs rules that "+p.textName()+" lacks", lines)
 	if onLoss == Drop {
-		p.warn(Services, "%s", message)
+		p.warn("%s", message)
 		return nil
 	}
 	return refusal(ErrCutsServices, codeWouldLose, message, "keep these rules, or first take the services out of the services file\n"+
@@ -107,7 +107,7 @@ func (p *change) cuts(ctx context.Context, next services.Outlines) []cut {
 	}
 	cuts, err := p.askCuts(ctx, next)
 	if err != nil {
-		p.warn(Unverified, "cannot tell whether this takes a rule from a running service: %s", api.ErrorOf(err).Message)
+		p.warn("cannot tell whether this takes a rule from a running service: %s", api.ErrorOf(err).Message)
 	}
 	return cuts
 }

@@ -48,19 +48,19 @@ func DiffFile(ctx context.Context, agent Agent, name string, text []byte) (*Diff
 	d.Lines, d.Rights, d.Losses = acl.Changes(now.File, p.next), e.rights, e.Losses
 	slices.SortFunc(d.Paths, func(a, b *apiv1.PathChange) int { return cmp.Compare(a.GetPath(), b.GetPath()) })
 	d.Warnings = slices.Concat(p.takeCautions(),
-		warnings(Values, slices.Concat(e.undeletedLines(), e.displacingLines(), e.stranded())...),
-		warnings(Rights, slices.Concat(exposures(p, e), lossLines(e.Reads, 0))...))
+		warnings(slices.Concat(e.undeletedLines(), e.displacingLines(), e.stranded())...),
+		warnings(slices.Concat(exposures(p, e), lossLines(e.Reads, 0))...))
 	if len(undone) > 0 {
 		line := printable.Listed("`syncagent acl apply` refuses this file, because it would undo these later changes", undone)
-		d.Warnings = append(d.Warnings, Finding{Warning, Mistakes, line})
+		d.Warnings = append(d.Warnings, Finding{Warning, line})
 	}
 	for _, group := range ended.removed {
 		line := fmt.Sprintf("`syncagent acl apply` refuses to remove %s while the services file has services for it", group)
-		d.Warnings = append(d.Warnings, Finding{Warning, Services, line})
+		d.Warnings = append(d.Warnings, Finding{Warning, line})
 	}
 	if lines := describeCuts(p.cuts(ctx, nil)); len(lines) > 0 {
 		line := printable.Listed("`syncagent acl apply` refuses to take these rules from running services", lines)
-		d.Warnings = append(d.Warnings, Finding{Warning, Services, line})
+		d.Warnings = append(d.Warnings, Finding{Warning, line})
 	}
 	return d, nil
 }

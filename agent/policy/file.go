@@ -90,10 +90,10 @@ func (f File) text(ctx context.Context, p *change) ([]byte, error) {
 		return nil, err
 	}
 	for _, w := range newWarnings(p.file(), p.origin, next) {
-		p.warn(Mistakes, "%s: %s", f.Name, w) // no caution, which would bring a question
+		p.warn("%s: %s", f.Name, w) // no caution, which would bring a question
 	}
 	if p.now != nil && len(next.Invitations())+len(acl.CompileFile(p.network, next).Members()) == 0 {
-		p.risk(Hosts, "this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
+		p.risk("this removes every host from the network: to change only rules, edit the output of `syncagent acl show`")
 	}
 	return p.carryKeeps(ctx, f.Text, completed, f.OnLoss.options())
 }
@@ -164,7 +164,7 @@ func (p *change) prepare(ctx context.Context, f File) ([]byte, error) {
 		return nil, Invalid(name, err)
 	}
 	if p.isForeign(file) {
-		return nil, api.Errorf(codeWrongNetwork, "%s is for network %s, this is %s", name, file.Network, p.network).
+		return nil, api.Errorf(api.CodeWrongNetwork, "%s is for network %s, this is %s", name, file.Network, p.network).
 			WithHint("check that this is the fleet you mean; to use the text for it, remove its network line")
 	}
 	p.written.seen, err = p.lastSeen(ctx, text, file)

@@ -84,9 +84,9 @@ func (p *change) complete(ctx context.Context, name string, text []byte, file *a
 				WithHint("remove the name, or add those of these lines that it should keep:\n%s", strings.Join(present, "\n"))
 		}
 	}
-	p.cautionOf(Hosts, "these names mean no host in the policy in force, and a host gets their rights only by its full name", hints)
-	p.cautionOf(Hosts, "these lines are added for invited hosts, which then stay even if their invitation is revoked", added)
-	p.cautionOf(Hosts, "this removes hosts despite their invitation; to take only a group from one, keep its identity line and its other groups", removed)
+	p.cautionOf("these names mean no host in the policy in force, and a host gets their rights only by its full name", hints)
+	p.cautionOf("these lines are added for invited hosts, which then stay even if their invitation is revoked", added)
+	p.cautionOf("this removes hosts despite their invitation; to take only a group from one, keep its identity line and its other groups", removed)
 	text = appendMarked(slices.Clip(acl.Unsigned(text)), lines, addedMark)
 	if copied {
 		return acl.KeepFormer(text, p.file())

@@ -73,6 +73,6 @@ func (p *change) startAfresh(ctx context.Context, good *acl.Signed, log []Logged
 		p.serial = acl.MaxSerial / 4
 	}
 	now := p.now.File
-	p.cautionOf(Rights, "this changes the policy in force", acl.Changes(now, good.File))
+	p.cautionOf("this changes the policy in force", acl.Changes(now, good.File))
 	return p.keepFormer(ctx, acl.SetHeader(good.Text, p.network, p.serial), acl.File{Identities: now.Identities, Former: now.Former, Retired: now.Retired})
 }

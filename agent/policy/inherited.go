@@ -30,8 +30,8 @@ func (p *change) warnOfInheritedRules(ctx context.Context) {
 			continue
 		}
 		if _, invites := p.next.Invitation(id.Key); !invites && p.wasRevoked(id.Alias, log) {
-			p.warn(Rights, "%s", printable.Listed(id.Alias+" was the name of a revoked key, so the new key inherits these rules", rulesOf[id.Alias]))
-			p.hint(Rights, "if it should not have them, remove them with `syncagent acl apply`")
+			p.warn("%s", printable.Listed(id.Alias+" was the name of a revoked key, so the new key inherits these rules", rulesOf[id.Alias]))
+			p.hint("if it should not have them, remove them with `syncagent acl apply`")
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (i Invite) text(_ context.Context, p *change) ([]byte, error) {
 	}
 	permanent := func(o acl.Invitation) bool { return o.Permanent && o.Group == i.Group }
 	if !i.Permanent && slices.ContainsFunc(p.now.File.Invitations(), permanent) {
-		p.caution(Hosts, "this does not renew the permanent invitation of %s: without --permanent, --wait all skips a host that is stopped", i.Group)
+		p.caution("this does not renew the permanent invitation of %s: without --permanent, --wait all skips a host that is stopped", i.Group)
 	}
 	i.Name = p.now.File.InvitationName(i.Group)
 	p.Invitation = i.Name

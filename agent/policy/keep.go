@@ -56,9 +56,9 @@ func (o lossOptions) keepLost(p *change, e *effect) ([]byte, error) {
 	case err != nil: // the text is valid, so only its limits can refuse the lines
 		return nil, room.refuse("nothing is changed", len(keeps), wayRewrite, "accept the loss with --drop, and without --keep")
 	case e.Undeleted.Count > 0:
-		p.note(KeepLines, "kept %s and %s", api.Counted(e.Values.Count, "value"), api.Counted(e.Undeleted.Count, "delete"))
+		p.note("kept %s and %s", api.Counted(e.Values.Count, "value"), api.Counted(e.Undeleted.Count, "delete"))
 	default:
-		p.note(KeepLines, "kept %s", api.Counted(e.Values.Count, "value"))
+		p.note("kept %s", api.Counted(e.Values.Count, "value"))
 	}
 	return surplusOf(keeps, versions).mark(text)
 }
@@ -85,7 +85,7 @@ func keepHistory(p *change, e *effect) error {
 	room := roomIn(p.text, p.next)
 	fit := max(0, min(len(lines), historyLines, historyCeiling+p.carried.exempt-room.used, room.free))
 	if left := keptBy(lines[fit:]).count(); left > 0 {
-		p.warn(Room, "the policy has no room for all of the history: %s left out, which `syncagent restore` cannot bring back",
+		p.warn("the policy has no room for all of the history: %s left out, which `syncagent restore` cannot bring back",
 			api.Counted(left, "older version"))
 	}
 	if fit == 0 {
@@ -100,7 +100,7 @@ func keepHistory(p *change, e *effect) error {
 	if err != nil {
 		return err
 	}
-	p.note(KeepLines, "kept %s for the history", api.Counted(kept.count(), "version"))
+	p.note("kept %s for the history", api.Counted(kept.count(), "version"))
 	return p.replace(text)
 }
 

@@ -28,14 +28,14 @@ func keepVoided(p *change, e *effect) ([]byte, error) {
 	}
 	fit := min(len(older), free/2)
 	if left := keptBy(older[fit:]).count(); left > 0 {
-		p.warn(Room, "superseded versions get half of the free room in the policy, so this leaves out the oldest %d of them; "+
+		p.warn("superseded versions get half of the free room in the policy, so this leaves out the oldest %d of them; "+
 			"a host that still runs one of them behind a stopped change loses that file", left)
 	}
 	kept := keptBy(slices.Concat(current, older[:fit]))
-	p.note(KeepLines, "this keeps %s and %s", api.Counted(kept.current, "current version"), api.Counted(kept.superseded, "superseded version"))
+	p.note("this keeps %s and %s", api.Counted(kept.current, "current version"), api.Counted(kept.superseded, "superseded version"))
 	for _, author := range e.kept {
 		if !Revokes(p.now.All, author) {
-			p.note(KeepLines, "the versions that the policy keeps already stay too")
+			p.note("the versions that the policy keeps already stay too")
 			break
 		}
 	}

@@ -61,7 +61,7 @@ func (p *change) linesToPrune(ctx context.Context, text []byte, needed, optional
 		delete(lines, k)
 	}
 	if err := lines.weighBeside(ctx, draft, adding); err != nil {
-		p.warn(Unverified, "cannot tell which `keep` lines are for superseded versions, so none is pruned: %v", err)
+		p.warn("cannot tell which `keep` lines are for superseded versions, so none is pruned: %v", err)
 		return nil, nil
 	}
 	pruned, room := lines.makeWay(room, wanted)

@@ -86,28 +86,28 @@ func (p *change) cautionIfBehind(ctx context.Context, gone []string) {
 	ahead, err := p.agent.CatchUp(ctx, gone)
 	switch {
 	case err != nil:
-		p.caution(Unverified, "cannot tell whether this host is behind: %v. %s", err, consequence)
+		p.caution("cannot tell whether this host is behind: %v. %s", err, consequence)
 	case len(ahead) > 0:
-		p.caution(Unverified, "this host may be behind: it has not caught up with %s. %s", printable.Some(ahead), consequence)
+		p.caution("this host may be behind: it has not caught up with %s. %s", printable.Some(ahead), consequence)
 	}
 }
 
 // askOfChange sets the question about a text that revokes no key by command, if there is a reason for one.
 func (p *change) askOfChange(o lossOptions, e *effect, unknown error) {
 	if !o.keep && !o.drop {
-		p.risk(Hosts, p.expulsion(unknown)...)
+		p.risk(p.expulsion(unknown)...)
 	}
 	q := &Question{Risks: p.risks, Action: putInForce}
-	q.Warnings = append(p.takeCautions(), warnings(Values, e.revivedLines()...)...)
+	q.Warnings = append(p.takeCautions(), warnings(e.revivedLines()...)...)
 	if unknown != nil {
-		q.Warnings = append(q.Warnings, warnings(Unverified, fmt.Sprintf("cannot tell what would be lost or return: %v", unknown))...)
+		q.Warnings = append(q.Warnings, warnings(fmt.Sprintf("cannot tell what would be lost or return: %v", unknown))...)
 	}
 	if o.admits {
 		q.Harmless = e.Revived.Count+e.Displaced.Count+len(e.stranded()) == 0
 		p.Question = q
 		return
 	}
-	q.Warnings = append(q.Warnings, warnings(Rights, append(returningKeys(p.file(), p.next), p.rightsLines(e)...)...)...)
+	q.Warnings = append(q.Warnings, warnings(append(returningKeys(p.file(), p.next), p.rightsLines(e)...)...)...)
 	if len(q.Warnings)+len(q.Risks) > 0 {
 		q.Hint = p.revertHint(e)
 		p.Question = q
@@ -133,7 +133,7 @@ func (p *change) guardTexts(o lossOptions) error {
 	if err := p.refuseLosses(o, &effect{}); err != nil {
 		return err
 	}
-	returning := warnings(Rights, returningKeys(p.file(), p.next)...)
+	returning := warnings(returningKeys(p.file(), p.next)...)
 	p.Question = &Question{Risks: p.risks, Warnings: append(returning, p.takeCautions()...), Action: putInForce}
 	return nil
 }
@@ -150,7 +150,7 @@ func (p *change) refuseLosses(o lossOptions, e *effect) error {
 	}
 	switch {
 	case o.drop:
-		p.Findings = append(p.Findings, warnings(Values, losses...)...) // returningKeys names the rest
+		p.Findings = append(p.Findings, warnings(losses...)...) // returningKeys names the rest
 		return nil
 	case len(voided) > 0:
 		return refuse(ErrVoids, "--keep keeps these values and deletes, --drop drops them; `syncagent acl diff FILE` lists them")
@@ -164,7 +164,7 @@ func (p *change) refuseLosses(o lossOptions, e *effect) error {
 		return refuse(ErrReadmits, "copy the `retired` lines from `syncagent acl show` into the file; or accept this with --drop\n"+
 			"if a key was replaced, start again from the output of that command: the file also lacks the new key")
 	}
-	p.risk(Values, stranded...) // the other readers of these values are only away, and may have them
+	p.risk(stranded...) // the other readers of these values are only away, and may have them
 	return nil
 }
 
@@ -228,15 +228,15 @@ func (p *change) askOfRevocation(o lossOptions, e *effect, unknown error) {
 		lost = append(lost, line)
 	}
 	lost = slices.Concat(lost, e.undeletedLines(), e.displacingLines(), e.revivedLines(), e.stranded())
-	all := slices.Concat(warnings(Values, lost...), p.takeCautions(), warnings(Rights, p.rightsLines(e)...))
+	all := slices.Concat(warnings(lost...), p.takeCautions(), warnings(p.rightsLines(e)...))
 	if unknown != nil {
-		all = append(all, warnings(Unverified, fmt.Sprintf("cannot tell what would be lost: %v", unknown))...)
+		all = append(all, warnings(fmt.Sprintf("cannot tell what would be lost: %v", unknown))...)
 	}
 	if len(p.now.File.Keeps) > 0 {
 		p.Unchecked = unknown
 	}
 	if e.Values.Count+e.Undeleted.Count > 0 || unknown != nil {
-		all = append(all, warnings(Values, "files change on all hosts at once: waves, checks and probes do not stop a revocation")...)
+		all = append(all, warnings("files change on all hosts at once: waves, checks and probes do not stop a revocation")...)
 	}
 	var hints []string
 	if !o.keepAll && len(p.reviewed) == 0 && p.revokesMore() {
@@ -257,7 +257,7 @@ func (p *change) askOfRevocation(o lossOptions, e *effect, unknown error) {
 	if len(risks) == 0 && e.Values.Count+e.Undeleted.Count > 0 {
 		risks = []string{"revoking " + o.revokes + " would void what its hosts wrote"}
 	}
-	p.Question.Risks = warnings(Hosts, risks...)
+	p.Question.Risks = warnings(risks...)
 	p.Question.Accept = "--keep-all, which keeps what its hosts wrote, or --drop, which voids it"
 }
 

@@ -14,7 +14,7 @@ import (
 func OfflineKeys(ctx context.Context, agent Agent, found func(Finding)) func(record.PublicKey) bool {
 	s, err := agent.Status(ctx)
 	if err != nil {
-		found(Finding{Warning, Unverified, fmt.Sprintf("cannot tell which hosts are connected, so all count as offline: %v", err)})
+		found(Finding{Warning, fmt.Sprintf("cannot tell which hosts are connected, so all count as offline: %v", err)})
 		return func(record.PublicKey) bool { return true }
 	}
 	connected := map[string]bool{s.GetPeerId(): true}
@@ -24,7 +24,7 @@ func OfflineKeys(ctx context.Context, agent Agent, found func(Finding)) func(rec
 	reached := sync.OnceValue(func() map[string]bool {
 		hosts, err := Reached(ctx, agent)
 		if err != nil {
-			found(Finding{Warning, Unverified, fmt.Sprintf("cannot ask the hosts that are not connected, so they count as offline: %v", err)})
+			found(Finding{Warning, fmt.Sprintf("cannot ask the hosts that are not connected, so they count as offline: %v", err)})
 		}
 		return hosts
 	})

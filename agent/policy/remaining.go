@@ -49,13 +49,13 @@ func (p *change) noteRemaining(ctx context.Context) {
 		}
 	}
 	if found := len(p.Leftovers) - known; found > 0 {
-		p.note(Registrations, "this ends %s that an earlier removal has left", api.Counted(found, "registration"))
+		p.note("this ends %s that an earlier removal has left", api.Counted(found, "registration"))
 	}
 }
 
 func (p *change) warnOfRemaining(err error) {
 	if api.CodeOf(err) != api.CodeDenied { // such a caller cannot end them either
-		p.warn(Unverified, "cannot tell whether removed hosts still have registrations: %s", api.ErrorOf(err).Message)
+		p.warn("cannot tell whether removed hosts still have registrations: %s", api.ErrorOf(err).Message)
 	}
 }
 

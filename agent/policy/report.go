@@ -33,7 +33,6 @@ type Report struct {
 // Finding is one message about a change.
 type Finding struct {
 	Level Level
-	Kind  Kind
 	Text  string
 }
 
@@ -45,23 +44,6 @@ const (
 	Note    Level = iota // what the change does, as it was asked to
 	Warning              // what the admin may not expect
 	Hint                 // what to do about the warning before it
-)
-
-// Kind says what a finding is about.
-type Kind string
-
-// The kinds of findings.
-const (
-	Values        Kind = "values"        // values are lost, replaced or brought back
-	Rights        Kind = "rights"        // keys lose rights, or get some that the admin may not intend
-	Hosts         Kind = "hosts"         // hosts or invitations come, go or stay
-	Services      Kind = "services"      // hosts lose services
-	Registrations Kind = "registrations" // values that hosts store about themselves end
-	KeepLines     Kind = "keep_lines"    // the text keeps versions that its rules would void
-	Room          Kind = "room"          // the text is too full to keep all versions
-	Forks         Kind = "forks"         // another signed text has lines that this one takes or lacks
-	Mistakes      Kind = "mistakes"      // a line is probably wrong, or a test fails
-	Unverified    Kind = "unverified"    // the agent could not answer, or may be behind
 )
 
 // Question asks the admin to confirm a change.
@@ -96,45 +78,42 @@ var (
 	ErrUnconfirmed  = errors.New("a risk is not confirmed")
 )
 
-const (
-	codeWouldLose    = "would_lose"
-	codeWrongNetwork = "wrong_network"
-)
+const codeWouldLose = "would_lose"
 
 func refusal(reason error, code api.Code, message, hint string) error {
 	return &api.Error{Code: code, Message: message, Hint: hint, Err: reason}
 }
 
-func (r *Report) note(kind Kind, format string, args ...any) { r.add(Note, kind, format, args...) }
-func (r *Report) warn(kind Kind, format string, args ...any) { r.add(Warning, kind, format, args...) }
-func (r *Report) hint(kind Kind, format string, args ...any) { r.add(Hint, kind, format, args...) }
+func (r *Report) note(format string, args ...any) { r.add(Note, format, args...) }
+func (r *Report) warn(format string, args ...any) { r.add(Warning, format, args...) }
+func (r *Report) hint(format string, args ...any) { r.add(Hint, format, args...) }
 
-func (r *Report) add(level Level, kind Kind, format string, args ...any) {
-	r.Findings = append(r.Findings, Finding{level, kind, fmt.Sprintf(format, args...)})
+func (r *Report) add(level Level, format string, args ...any) {
+	r.Findings = append(r.Findings, Finding{level, fmt.Sprintf(format, args...)})
 }
 
 // noteAfterwards adds a note that is true only once the text is in force.
-func (r *Report) noteAfterwards(kind Kind, format string, args ...any) {
-	r.Afterwards = append(r.Afterwards, Finding{Note, kind, fmt.Sprintf(format, args...)})
+func (r *Report) noteAfterwards(format string, args ...any) {
+	r.Afterwards = append(r.Afterwards, Finding{Note, fmt.Sprintf(format, args...)})
 }
 
 // warnings makes a warning of each line.
-func warnings(kind Kind, lines ...string) (all []Finding) {
+func warnings(lines ...string) (all []Finding) {
 	for _, line := range lines {
-		all = append(all, Finding{Warning, kind, line})
+		all = append(all, Finding{Warning, line})
 	}
 	return all
 }
 
 // caution adds a warning that is reason enough for a question.
-func (p *change) caution(kind Kind, format string, args ...any) {
-	p.cautions = append(p.cautions, Finding{Warning, kind, fmt.Sprintf(format, args...)})
+func (p *change) caution(format string, args ...any) {
+	p.cautions = append(p.cautions, Finding{Warning, fmt.Sprintf(format, args...)})
 }
 
 // cautionOf is caution for a list of lines, if there are any.
-func (p *change) cautionOf(kind Kind, what string, lines []string) {
+func (p *change) cautionOf(what string, lines []string) {
 	if len(lines) > 0 {
-		p.caution(kind, "%s", printable.Listed(what, lines))
+		p.caution("%s", printable.Listed(what, lines))
 	}
 }
 
@@ -145,6 +124,6 @@ func (p *change) takeCautions() []Finding {
 }
 
 // risk adds losses that even a script must confirm.
-func (p *change) risk(kind Kind, lines ...string) {
-	p.risks = append(p.risks, warnings(kind, lines...)...)
+func (p *change) risk(lines ...string) {
+	p.risks = append(p.risks, warnings(lines...)...)
 }

@@ -58,5 +58,5 @@ func (r Retire) guard(ctx context.Context, p *change) error {
 
 // noteUnsent names the loss that no agent can count.
 func (p *change) noteUnsent(host string) {
-	p.note(Values, "%s is not connected to this agent: writes that it has not sent to any host are lost with it", host)
+	p.note("%s is not connected to this agent: writes that it has not sent to any host are lost with it", host)
 }

@@ -21,8 +21,8 @@ type Revert struct {
 func (r Revert) text(ctx context.Context, p *change) (text []byte, err error) {
 	p.origin = r.To.File
 	if r.Untrusted {
-		p.caution(Forks, "no trusted key has signed %s: read it first, it may be a thief's", NameOf(r.To))
-		p.cautionOf(Forks, "it has these permanent lines", p.file().Lacks(r.To.File).Describe())
+		p.caution("no trusted key has signed %s: read it first, it may be a thief's", NameOf(r.To))
+		p.cautionOf("it has these permanent lines", p.file().Lacks(r.To.File).Describe())
 	}
 	text = acl.SetHeader(r.To.Text, p.network, p.serial)
 	if p.now == nil {
@@ -69,10 +69,10 @@ func (p *change) noteLasting(lasting acl.Lasting) {
 		}
 	}
 	if len(revoked) > 0 {
-		p.noteAfterwards(Hosts, "still revoked: %s; a revocation is permanent, `syncagent acl revoke --help` says how to bring a host back", strings.Join(revoked, ", "))
+		p.noteAfterwards("still revoked: %s; a revocation is permanent, `syncagent acl revoke --help` says how to bring a host back", strings.Join(revoked, ", "))
 	}
 	if len(retired) > 0 {
-		p.noteAfterwards(Hosts, "still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply --drop`", strings.Join(retired, ", "))
+		p.noteAfterwards("still retired: %s; to undo that, remove the `retired` line and use `syncagent acl apply --drop`", strings.Join(retired, ", "))
 	}
 }
 

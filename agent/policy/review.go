@@ -57,8 +57,8 @@ func (p *change) checkKeptBefore(ctx context.Context, who string, authors []reco
 		}
 	}
 	if hint != "" {
-		p.warn(KeepLines, "%s was revoked already, so --keep-all keeps no further versions", who)
-		p.hint(KeepLines, "%s", hint)
+		p.warn("%s was revoked already, so --keep-all keeps no further versions", who)
+		p.hint("%s", hint)
 	}
 	return nil
 }

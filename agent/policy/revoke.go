@@ -168,7 +168,7 @@ func (p *change) lastRevoked(ctx context.Context, word string) (record.PublicKey
 	if len(keys) > 1 {
 		log, err := p.agent.Log(ctx)
 		if err != nil {
-			p.warn(Unverified, "cannot tell which key called %s was revoked last, so the last `revoke` line counts: %v", word, err)
+			p.warn("cannot tell which key called %s was revoked last, so the last `revoke` line counts: %v", word, err)
 		}
 		for _, t := range log {
 			i := slices.IndexFunc(keys, func(key record.PublicKey) bool { return !Revokes(t.File, key) })
@@ -202,10 +202,10 @@ func revokeText(ctx context.Context, p *change, text []byte, key record.PublicKe
 	}
 	failed, err := askTests(ctx, p.agent, text, file)
 	if err != nil { // a revocation waits neither for the tests nor for their correction
-		p.warn(Unverified, "cannot tell whether the tests of the policy still pass; run `syncagent acl check` afterwards: %v", err)
+		p.warn("cannot tell whether the tests of the policy still pass; run `syncagent acl check` afterwards: %v", err)
 	}
 	for _, f := range failed {
-		p.note(Mistakes, "warning: a test of the policy fails now: %s", f)
+		p.note("warning: a test of the policy fails now: %s", f)
 	}
 	return text, nil
 }

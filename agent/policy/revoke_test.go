@@ -12,7 +12,7 @@ func TestRevocationWarnsIfItCannotRunTheTests(t *testing.T) {
 	a := newAgent(t, twoHosts+"test allow a /x read\n")
 	a.noDrafts = true
 	plan := a.plan(t, Revoke{Who: "b", Drop: true})
-	if said := describe(plan.Findings); plan.Refusal != nil || plan.Text == nil || !strings.Contains(said, "warning unverified: cannot tell") {
+	if said := describe(plan.Findings); plan.Refusal != nil || plan.Text == nil || !strings.Contains(said, "warning: cannot tell") {
 		t.Errorf("got %v and %q, want the revocation and a warning", plan.Refusal, said)
 	}
 }

@@ -50,7 +50,7 @@ func (b *Base) Standing(ctx context.Context, file []byte) (edition.Standing, err
 // isMisfit reports whether a plan has failed because of its file, such as one that is invalid, or names a revoked host.
 func isMisfit(err error) bool {
 	code := api.CodeOf(err)
-	return code == api.CodeBadPolicy || code == api.CodePrecondition || code == codeWrongNetwork
+	return code == api.CodeBadPolicy || code == api.CodePrecondition || code == api.CodeWrongNetwork
 }
 
 // isUnchanged reports whether a file is as it was when it was last saved or applied, and returns the serial of the policy of that time.

@@ -107,7 +107,7 @@ func (p *change) merges(ctx context.Context, fork *acl.Signed) (bool, error) {
 	}
 	missing := MissingChanges(p.next, p.now.Signed, fork, log)
 	if len(missing) > 0 {
-		p.warn(Forks, "%s", printable.Listed("this lacks changes of "+NameOf(fork), missing))
+		p.warn("%s", printable.Listed("this lacks changes of "+NameOf(fork), missing))
 	}
 	return len(missing) == 0 || p.merge == mergeAll || replaced, nil
 }

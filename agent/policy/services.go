@@ -36,9 +36,9 @@ func (p *change) guardServices(ctx context.Context, ended endedServices, onLoss 
 	switch {
 	case ended.unread == nil:
 	case onLoss != Drop && ended.removesGroup:
-		p.risk(Unverified, ended.unread.Error())
+		p.risk(ended.unread.Error())
 	default:
-		p.warn(Unverified, "%v", ended.unread)
+		p.warn("%v", ended.unread)
 	}
 	if len(ended.removed) == 0 || onLoss == Drop {
 		return nil
@@ -55,11 +55,11 @@ func (p *change) guardServices(ctx context.Context, ended endedServices, onLoss 
 
 func (p *change) warnOfLostServices(ctx context.Context, lost []lostService) {
 	for _, s := range lost {
-		p.warn(Services, "%s would leave %s and lose its %s", printable.Some(s.hosts), s.group, s.Outline)
+		p.warn("%s would leave %s and lose its %s", printable.Some(s.hosts), s.group, s.Outline)
 		s.WarnOfExpiring(ctx, p.services(), s.group, s.hosts)
 	}
 	if slices.ContainsFunc(lost, func(s lostService) bool { return !s.IsRegistration() }) {
-		p.note(Services, "the files of such a service stay, except those that have values with a TTL")
+		p.note("the files of such a service stay, except those that have values with a TTL")
 	}
 }
 
@@ -127,5 +127,5 @@ func (p *change) services() *services.Env { return p.agent.Services(servicesLog{
 // servicesLog turns the messages of package services into findings.
 type servicesLog struct{ report *Report }
 
-func (l servicesLog) Note(format string, args ...any) { l.report.note(Services, format, args...) }
-func (l servicesLog) Warn(format string, args ...any) { l.report.warn(Services, format, args...) }
+func (l servicesLog) Note(format string, args ...any) { l.report.note(format, args...) }
+func (l servicesLog) Warn(format string, args ...any) { l.report.warn(format, args...) }

@@ -8,7 +8,7 @@ import (
 
 func TestGuardServices(t *testing.T) {
 	lost := []lostService{{group: "@web", hosts: []string{"b"}}}
-	const warned = "warning services, note services"
+	const warned = "warning: b would leave, note: the files of"
 	for _, c := range []struct {
 		name    string
 		ended   endedServices
@@ -21,9 +21,9 @@ func TestGuardServices(t *testing.T) {
 		{name: "a group with services goes", ended: endedServices{lost: lost, removed: []string{"@web"}}, refusal: ErrEndsServices, says: warned},
 		{name: "with --keep", ended: endedServices{removed: []string{"@web"}}, onLoss: Keep, refusal: ErrEndsServices},
 		{name: "with --drop", ended: endedServices{lost: lost, removed: []string{"@web"}}, onLoss: Drop, says: warned},
-		{name: "unknown services of a group that stays", ended: endedServices{unread: errNoAnswer}, says: "warning unverified"},
-		{name: "unknown services of a group that goes", ended: endedServices{unread: errNoAnswer, removesGroup: true}, says: "risk unverified"},
-		{name: "the same with --drop", ended: endedServices{unread: errNoAnswer, removesGroup: true}, onLoss: Drop, says: "warning unverified"},
+		{name: "unknown services of a group that stays", ended: endedServices{unread: errNoAnswer}, says: "warning: no answer"},
+		{name: "unknown services of a group that goes", ended: endedServices{unread: errNoAnswer, removesGroup: true}, says: "risk: no answer"},
+		{name: "the same with --drop", ended: endedServices{unread: errNoAnswer, removesGroup: true}, onLoss: Drop, says: "warning: no answer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := newAgent(t, twoHosts)
@@ -49,7 +49,7 @@ func TestUnknownServicesOfARemovedGroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := outline(&c.Report); got != "warning unverified, risk unverified, ask" {
+	if got := outline(&c.Report); got != "warning: cannot tell whether, risk: cannot tell which, ask" {
 		t.Errorf("the comparison says %q", got)
 	}
 	rest, err := a.load(t).DryRun(t.Context(), c.Remainder())

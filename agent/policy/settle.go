@@ -75,7 +75,7 @@ func expelHosts(p *change, e *effect) ([]byte, error) {
 			p.expelled = append(p.expelled, name)
 		}
 	}
-	p.cautionOf(Hosts, "this also revokes the hosts that came by the invitation", names)
+	p.cautionOf("this also revokes the hosts that came by the invitation", names)
 	return text, nil
 }
 

@@ -32,9 +32,9 @@ func (p *change) keepRenewed(ctx context.Context, text []byte) ([]byte, error) {
 			return nil, err
 		case needed:
 			text = with
-			p.caution(Hosts, "the invitation %s stays, because hosts depend on it", i.Name)
+			p.caution("the invitation %s stays, because hosts depend on it", i.Name)
 		case !i.Ended(time.Now()):
-			p.caution(Hosts, "this removes the invitation %s: new hosts can no longer join by it", i.Name)
+			p.caution("this removes the invitation %s: new hosts can no longer join by it", i.Name)
 		}
 	}
 	return text, nil
@@ -74,7 +74,7 @@ func (p *change) keepHeirs(ctx context.Context, text []byte) ([]byte, error) {
 		}
 		names = append(names, heir.Alias)
 	}
-	p.cautionOf(Hosts, "these hosts were replaced since, and the new key keeps the name; to remove one, use `syncagent acl retire`", names)
+	p.cautionOf("these hosts were replaced since, and the new key keeps the name; to remove one, use `syncagent acl retire`", names)
 	return text, nil
 }
 
@@ -154,13 +154,13 @@ func (p *change) keepFormer(ctx context.Context, text []byte, before acl.File) (
 		}
 		return stays
 	})
-	p.cautionOf(Hosts, "these hosts depend on their invitation again; to remove one, use `syncagent acl retire`", names)
+	p.cautionOf("these hosts depend on their invitation again; to remove one, use `syncagent acl retire`", names)
 	var renamed []string
 	for _, heir := range p.heirs() {
 		if name := memberName(then, heir.Key); name != "" && name != heir.Alias {
 			renamed = append(renamed, heir.Alias+" becomes "+name)
 		}
 	}
-	p.cautionOf(Hosts, "this undoes `acl admit --replace`, so these hosts lose the files of their {self} paths", renamed)
+	p.cautionOf("this undoes `acl admit --replace`, so these hosts lose the files of their {self} paths", renamed)
 	return acl.KeepFormer(text, &before)
 }

@@ -25,7 +25,7 @@ func (o lossOptions) withoutSurplus(ctx context.Context, p *change, e *effect) (
 	case err == nil && !bytes.Equal(released.text, p.text):
 		return released.text, nil
 	case err != nil && o.revokes != "":
-		p.warn(Unverified, "cannot check the `keep` lines for the history, so paths may fall back to their versions: %v", err)
+		p.warn("cannot check the `keep` lines for the history, so paths may fall back to their versions: %v", err)
 		return nil, nil
 	}
 	return nil, err

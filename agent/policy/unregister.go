@@ -39,7 +39,7 @@ func (p *change) noteUnregistered(e *effect) {
 		}
 	}
 	for _, line := range paths.lines("this ends %s", "registration") {
-		p.note(Registrations, "%s", line)
+		p.note("%s", line)
 	}
 }
 
@@ -64,7 +64,7 @@ func (p *change) noteLostRegistration(ctx context.Context, lost services.Outline
 	authors, err := lost.Registered(ctx, p.services(), names)
 	if err != nil {
 		p.Unseen = true
-		p.risk(Unverified, fmt.Sprintf("the values of the %s may stay, since they cannot be listed: %s", lost, api.ErrorOf(err).Message))
+		p.risk(fmt.Sprintf("the values of the %s may stay, since they cannot be listed: %s", lost, api.ErrorOf(err).Message))
 	}
 	for path, author := range authors {
 		p.Leftovers.add(path, author)
