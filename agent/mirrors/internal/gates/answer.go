@@ -3,7 +3,6 @@ package gates
 import (
 	"crypto/sha256"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -111,10 +110,7 @@ func (h *Host) replyTo(asker wave.ID, q inquiry, writes []mirror.Planned, mirror
 
 // weigh answers an inquiry from the states of mirrors and the store. Refuser is that of inquiry.summarize.
 func (h *Host) weigh(q inquiry, mirrors []gatedState) (a reply, refuser *gatedState, err error) {
-	var paths []string
-	for _, p := range q.change {
-		paths = append(paths, p.Path)
-	}
+	paths := state.PlannedPaths(q.change)
 	for _, m := range mirrors {
 		paths = append(paths, m.gate.last.blocker.Path, m.gate.aside.last.blocker.Path, m.gate.FailsAt)
 	}
@@ -177,7 +173,7 @@ func (h *Host) weighOtherParts(own wave.Answer, change []mirror.Planned, mirrors
 // withSuccessors replaces the parts of a write by the versions that the store shows now. The gates know only what they have let through,
 // and a rollout or a confirmation replaces that without a turn. A mirror that does not run still answers for the version that it had.
 func (h *Host) withSuccessors(parts []mirror.Planned, mirrors []gatedState) ([]mirror.Planned, error) {
-	stored, err := state.StoredAt(h.Store, slices.Collect(maps.Keys(versionsOf(parts))))
+	stored, err := state.StoredAt(h.Store, state.PlannedPaths(parts))
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +196,7 @@ func (h *Host) withSuccessors(parts []mirror.Planned, mirrors []gatedState) ([]m
 // withoutRolledOut leaves out the parts of a write that a running rollout has replaced in the files of this host. They get no verdict
 // until the rollout ends. And the rollout may wait for the rest of the write, because a template renders all its values together.
 func (h *Host) withoutRolledOut(parts []mirror.Planned, mirrors []gatedState) ([]mirror.Planned, error) {
-	stored, err := state.StoredAt(h.Store, slices.Collect(maps.Keys(versionsOf(parts))))
+	stored, err := state.StoredAt(h.Store, state.PlannedPaths(parts))
 	if err != nil {
 		return nil, err
 	}

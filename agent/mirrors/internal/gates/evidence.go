@@ -120,7 +120,7 @@ type evidence struct {
 	wasDown    bool          // the service of a mirror was down before any part of it
 	busy       bool          // see inquiry.isBusy
 	soaks      bool          // a mirror has passed a part of the change, and its hold is not over
-	tries      time.Duration // see state.triesFor; the longest of all mirrors, with the hold
+	tries      time.Duration // see gatedState.triesFor; the longest of all mirrors, with the hold
 	blocker    wave.Blocker
 	healthy    time.Time // since when all that are healthy have been
 	hosts      int

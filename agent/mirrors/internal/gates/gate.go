@@ -107,7 +107,7 @@ type lookSchedule struct {
 	called bool
 }
 
-// notedMirror is what a gate knows about its mirror. Only note writes it, whatever the state of the gate.
+// notedMirror is what a gate knows about its mirror. Only Note writes it, whatever the state of the gate.
 type notedMirror struct {
 	// state describes the mirror. A second gate gets only its status and what it is made of.
 	state state.Mirror

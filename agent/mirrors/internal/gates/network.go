@@ -29,11 +29,11 @@ type waveNetwork struct {
 	askers   askers
 
 	mu    sync.Mutex
-	ctx   context.Context //nolint:containedctx // ends all that start has started; nil: the set does not run
+	ctx   context.Context //nolint:containedctx // ends all that Start has started; nil: the set does not run
 	calls sync.WaitGroup
 }
 
-// Run lets start work until ctx ends, and waits for what that has started.
+// Run lets Start work until ctx ends, and waits for what that has started.
 func (n *waveNetwork) Run(ctx context.Context) {
 	n.mu.Lock()
 	n.ctx = ctx

@@ -14,9 +14,9 @@ import (
 //
 // In each round, the gates do three things. carrier.go in package state has the whole path.
 //
-//  1. note tells them the state of the mirror.
+//  1. Note tells them the state of the mirror.
 //  2. NewRound has each of them decide whether what waits may go live (decide.go).
-//  3. ruling sums that up for the mirror.
+//  3. Round.Ruling sums that up for the mirror.
 
 // Round is the answer of both gates to one state of their mirror. One goroutine uses it. The zero value says nothing.
 type Round struct {
@@ -27,7 +27,7 @@ type Round struct {
 	looked, lookedAside <-chan struct{}
 }
 
-// NewRound starts a round about the changes in the state that note has got last. It does not wait for other hosts. It is called on the
+// NewRound starts a round about the changes in the state that Note has got last. It does not wait for other hosts. It is called on the
 // first gate, which is nil for a service without waves.
 func (g *Gate) NewRound(lacks state.Changes) Round {
 	if g == nil {
@@ -140,7 +140,7 @@ func (c *directCarrier) Await(ctx context.Context, events state.MirrorEvents) bo
 	return true
 }
 
-// Note tells both gates the state of their mirror. If the mirror has refused a change, or works again, note also passes that on: to
+// Note tells both gates the state of their mirror. If the mirror has refused a change, or works again, Note also passes that on: to
 // the other gates of this host, to the other hosts, and to the memory on disk. It is called on the first gate.
 func (g *Gate) Note(s *state.Full) {
 	g.noteRepairWithoutTurn(&s.Mirror)

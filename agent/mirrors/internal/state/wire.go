@@ -48,7 +48,7 @@ func (s *Full) Message() *apiv1.ReportMirrorRequest {
 	}
 }
 
-// OfReport is the reverse of state.message.
+// OfReport is the reverse of Full.Message.
 func OfReport(r *apiv1.ReportMirrorRequest, now time.Time) (Full, error) {
 	rest := r.GetState()
 	s := Full{
