@@ -344,8 +344,8 @@ func TestVoidedListsOnlyVersionsThatCount(t *testing.T) {
 	}
 	defer snap.Close()
 	got := map[record.Version]bool{}
-	err = snap.Voided(t.Context(), acl.CompileFile(n.id, next.File), func(v record.Version, superseded bool) error {
-		got[v] = superseded
+	err = snap.VoidedVersions(t.Context(), acl.CompileFile(n.id, next.File), func(v VoidedVersion) error {
+		got[v.Version] = v.Superseded
 		return nil
 	})
 	if err != nil || !maps.Equal(got, want) {

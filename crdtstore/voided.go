@@ -60,11 +60,6 @@ func (n *Snapshot) VoidedVersions(ctx context.Context, next *acl.Policy, fn func
 	})
 }
 
-// Voided is VoidedVersions for a caller that needs only the versions, and whether they are superseded.
-func (n *Snapshot) Voided(ctx context.Context, next *acl.Policy, fn func(v record.Version, superseded bool) error) error {
-	return n.VoidedVersions(ctx, next, func(v VoidedVersion) error { return fn(v.Version, v.Superseded) })
-}
-
 // partialWrites returns the writes with a slot that does not count. A store has all slots of a write or none, whatever it may read.
 func (n *Snapshot) partialWrites(ctx context.Context, counts func(*view.Slot) bool) (map[record.ID]bool, error) {
 	writes := map[record.ID]bool{}

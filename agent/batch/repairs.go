@@ -75,12 +75,12 @@ type Flags struct {
 	Key   string // --key, or nothing
 }
 
-// OfRepair returns the flags of a command that makes a repair, quoted for a shell.
-func (f Flags) OfRepair(r Repair) string { return "--mode " + ModeText(r.Mode) + f.Key + f.Agent }
+// ofRepair returns the flags of a command that makes a repair, quoted for a shell.
+func (f Flags) ofRepair(r Repair) string { return "--mode " + ModeText(r.Mode) + f.Key + f.Agent }
 
 // PutsAgain returns a command for each path that writes its stored value again, with the earlier mode.
 func (f Flags) PutsAgain(r Repair, paths []string) (commands []string) {
-	quotedFlags := f.OfRepair(r)
+	quotedFlags := f.ofRepair(r)
 	quotedAgent := f.Agent
 	for _, path := range paths {
 		if r.Empty {

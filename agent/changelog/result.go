@@ -3,10 +3,10 @@ package changelog
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"syncagent/acl"
@@ -33,16 +33,13 @@ const (
 func Results(ctx context.Context, hosts Hosts, policy *acl.Policy, changes []*Change) []*apiv1.ChangeResult {
 	ctx, cancel := context.WithTimeout(ctx, allResults)
 	defer cancel()
-	results, turns := make([]*apiv1.ChangeResult, len(changes)), make(chan struct{}, askedAtOnce)
-	var all sync.WaitGroup
+	results := make([]*apiv1.ChangeResult, len(changes))
+	var all errgroup.Group
+	all.SetLimit(askedAtOnce)
 	for i, c := range changes {
-		turns <- struct{}{}
-		all.Go(func() {
-			results[i] = c.result(ctx, hosts, policy)
-			<-turns
-		})
+		all.Go(func() error { results[i] = c.result(ctx, hosts, policy); return nil })
 	}
-	all.Wait()
+	_ = all.Wait() // none fails
 	return results
 }
 

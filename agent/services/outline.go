@@ -75,24 +75,24 @@ func OutlinesOf(text []byte) (Outlines, error) {
 }
 
 func outlinesIn(group ast.Node) (all []Outline) {
-	for _, m := range listAt(group, "mirrors") {
-		selects := len(listAt(m, "include"))+len(listAt(m, "exclude")) > 0
+	for _, m := range ListAt(group, "mirrors") {
+		selects := len(ListAt(m, "include"))+len(ListAt(m, "exclude")) > 0
 		to := path.Clean(cmp.Or(wordAt(m, "file"), wordAt(m, "dir")))
 		all = append(all, Outline{kindMirror, wordAt(m, "name"), path.Clean(wordAt(m, "prefix")), to, use{op: opOf(wordAt(m, "mode")), selects: selects}})
 	}
-	for _, t := range listAt(group, "templates") {
+	for _, t := range ListAt(group, "templates") {
 		fromStore, _ := strconv.ParseBool(wordAt(t, "from_store")) // hosts refuse any other word
 		reads := use{prefix: path.Clean(cmp.Or(wordAt(t, "prefix"), "/")), fromStore: fromStore}
 		all = append(all, Outline{kindTemplate, wordAt(t, "name"), wordAt(t, "source"), path.Clean(wordAt(t, "destination")), reads})
 	}
-	for _, r := range listAt(group, "registrations") {
+	for _, r := range ListAt(group, "registrations") {
 		all = append(all, Outline{kind: kindRegistration, name: wordAt(r, "name"), from: wordAt(r, "path")})
 	}
 	return all
 }
 
-// nodeAt returns the last value of a key, or nil.
-func nodeAt(n ast.Node, key string) (value ast.Node) {
+// NodeAt returns the last value of a key in a YAML mapping, or nil.
+func NodeAt(n ast.Node, key string) (value ast.Node) {
 	m, ok := n.(ast.MapNode)
 	if !ok {
 		return nil
@@ -105,15 +105,16 @@ func nodeAt(n ast.Node, key string) (value ast.Node) {
 	return value
 }
 
-func listAt(n ast.Node, key string) []ast.Node {
-	if list, ok := nodeAt(n, key).(*ast.SequenceNode); ok {
+// ListAt is NodeAt for the items of a list.
+func ListAt(n ast.Node, key string) []ast.Node {
+	if list, ok := NodeAt(n, key).(*ast.SequenceNode); ok {
 		return list.Values
 	}
 	return nil
 }
 
 func wordAt(n ast.Node, key string) string {
-	switch value := nodeAt(n, key).(type) {
+	switch value := NodeAt(n, key).(type) {
 	case nil, *ast.NullNode:
 		return ""
 	case *ast.LiteralNode:

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"regexp"
-	"sync"
+
+	"syncagent/internal/text/lazyregexp"
 )
 
 // The parts of keyStart.
@@ -21,7 +21,7 @@ const (
 
 // keyStart matches the first line of a private key, and the beginning of its data. Code and manuals that only mention that line do
 // not match.
-var keyStart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(inLines + "|" + inString + "|" + ageKey) })
+var keyStart = lazyregexp.New(inLines + "|" + inString + "|" + ageKey)
 
 // keySpan is more bytes than a match of keyStart has.
 const keySpan = 256

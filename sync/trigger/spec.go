@@ -36,7 +36,6 @@ import (
 const (
 	DefaultTimeout = spec.DefaultTimeout
 	MaxTimeout     = spec.MaxTimeout
-	MaxSplay       = spec.MaxSplay
 	maxFiles       = 1000
 	maxFileBytes   = 64 << 10
 )

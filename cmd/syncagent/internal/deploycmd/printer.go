@@ -2,7 +2,6 @@ package deploycmd
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -47,11 +46,7 @@ func (p *planPrinter) remark(part, kind, text string) {
 
 func (p *planPrinter) policy(name string, plan *policyedit.Plan) {
 	differences := plan.Differences()
-	for _, d := range differences {
-		fields := maps.Clone(d.Fields)
-		fields["part"] = partPolicy
-		p.print(partPolicy, fields, d.Text)
-	}
+	p.differences(differences)
 	switch {
 	case plan.Drift:
 		p.drift(partPolicy)

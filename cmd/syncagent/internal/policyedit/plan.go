@@ -152,7 +152,7 @@ func (plan *Plan) Begin(ctx context.Context, env *cli.Env) error {
 func (plan *Plan) Finish(ctx context.Context, env *cli.Env) error {
 	base := plan.base
 	if plan.signed != nil {
-		base, _ = acl.ParseSigned(plan.signed) // the agent has parsed it
+		base = plan.Last()
 	}
 	file := plan.file
 	file.Overwrite = true // the file has not seen the interim policy

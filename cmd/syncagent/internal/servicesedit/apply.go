@@ -229,7 +229,8 @@ func warnOfContainers(env *cli.Env, file *services.File) {
 	}
 }
 
-func readText(env *cli.Env, name string) ([]byte, error) {
+// ReadFile returns the text of a services file, which may be invalid.
+func ReadFile(env *cli.Env, name string) ([]byte, error) {
 	in, err := env.Open("file", name)
 	if err != nil {
 		return nil, err

@@ -45,9 +45,6 @@ func (p published) standing(file []byte, earlier edition.Stamp) (edition.Standin
 	return edition.Edited, edition.Stamp{}
 }
 
-// ReadFile returns the text of a services file, which may be invalid.
-func ReadFile(env *cli.Env, name string) ([]byte, error) { return readText(env, name) }
-
 // texts returns the newest file and those before it that the store still has, the newest first.
 func (p published) texts() (texts []edition.Text) {
 	if p.newest == nil {

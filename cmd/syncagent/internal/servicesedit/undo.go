@@ -31,7 +31,7 @@ type Undoing struct {
 // textOr returns the text, or for nil that of a named file.
 func (u *Undoing) textOr(env *cli.Env, name string) ([]byte, error) {
 	if u == nil {
-		return readText(env, name)
+		return ReadFile(env, name)
 	}
 	return u.Text, nil
 }

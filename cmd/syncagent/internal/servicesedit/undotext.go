@@ -9,6 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
+	"syncagent/agent/services"
 	"syncagent/internal/text/nesting"
 )
 
@@ -85,26 +86,12 @@ func flowEntries(text []byte) func(entry) string {
 			return ""
 		}
 		for _, doc := range file.Docs {
-			if list, ok := valueOf(valueOf(doc.Body, e.group), e.list).(*ast.SequenceNode); ok && e.index < len(list.Values) {
-				return inOneLine(list.Values[e.index])
+			if list := services.ListAt(services.NodeAt(doc.Body, e.group), e.list); e.index < len(list) {
+				return inOneLine(list[e.index])
 			}
 		}
 		return ""
 	}
-}
-
-// valueOf returns the last value of a key in a mapping, or nil.
-func valueOf(mapping ast.Node, key string) (value ast.Node) {
-	m, ok := mapping.(ast.MapNode)
-	if !ok {
-		return nil
-	}
-	for it := m.MapRange(); it.Next(); {
-		if it.Key().GetToken().Value == key {
-			value = it.Value()
-		}
-	}
-	return value
 }
 
 // inOneLine writes a node in flow style. Numbers stay as they were written, because a mode is octal.

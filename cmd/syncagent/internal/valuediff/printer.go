@@ -116,7 +116,7 @@ func (p Printer) Put(ctx context.Context, put Put) (bool, error) {
 	case before.exists:
 		after.Mode = before.Mode
 	default:
-		after.Mode, err = LastMode(ctx, p.env, put.Path)
+		after.Mode, err = lastMode(ctx, p.env, put.Path)
 		if err != nil {
 			return false, err
 		}
@@ -161,8 +161,8 @@ func (d differ) Delete(ctx context.Context, path string, secret bool) error {
 	return d.printer.Hiding(secret).Delete(ctx, path)
 }
 
-// LastMode returns the mode that a path had before it was deleted or expired. A new value inherits it, and may be private for that reason.
-func LastMode(ctx context.Context, env *cli.Env, path string) (uint32, error) {
+// lastMode returns the mode that a path had before it was deleted or expired. A new value inherits it, and may be private for that reason.
+func lastMode(ctx context.Context, env *cli.Env, path string) (uint32, error) {
 	r, err := cli.Ask(ctx, env, env.Agent().KV.History, &apiv1.HistoryRequest{Path: path, Limit: 100})
 	if err != nil && api.CodeOf(err) != api.CodeNotFound {
 		return 0, err
