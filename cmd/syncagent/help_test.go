@@ -37,6 +37,11 @@ func TestHelpScreens(t *testing.T) {
 		if at := slices.Index(lines, "Usage:"); at < 2 || at >= usageBy || !strings.HasPrefix(lines[at+1], "  "+name+" ") {
 			t.Errorf("%s: the usage is not within the first %d lines:\n%s", name, usageBy, help)
 		}
+		for _, usage := range cli.UsageLines(cmd) {
+			if strings.Count(usage, "[") != strings.Count(usage, "]") {
+				t.Errorf("%s: a bracket of the usage is not closed: %s", name, usage)
+			}
+		}
 		if !slices.Contains(lines, "Examples:") {
 			t.Errorf("%s has no example", name)
 		}

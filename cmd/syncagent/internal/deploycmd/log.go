@@ -25,7 +25,7 @@ type logOptions struct {
 func Log(env *cli.Env) *cobra.Command {
 	var o logOptions
 	cmd := &cobra.Command{
-		Use:        "log [PREFIX | ID]",
+		Use:        "log [PREFIX] | log ID",
 		SuggestFor: []string{"changes", "deploys"},
 		Short:      "List who changed what, and what the hosts made of it",
 		Long: `List the deploys, writes, policies and services files, newest first. With an ID, show that change
