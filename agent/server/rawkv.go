@@ -174,12 +174,11 @@ func (s *Server) rawPut(w http.ResponseWriter, r *http.Request, path string) err
 	return s.rawWrite(w, r, op)
 }
 
-// setExpiry reads the headers that make a value expire.
+// setExpiry reads the headers that make a value expire. The TTL wins, because a client that renews a value may have copied the other
+// header from a GET.
 func setExpiry(put *apiv1.PutRequest, h http.Header) error {
 	ttl, expires := h.Get("X-Syncagent-TTL"), h.Get("X-Syncagent-Expires")
 	switch {
-	case ttl != "" && expires != "":
-		return kv.BadRequest("want X-Syncagent-TTL or X-Syncagent-Expires, not both")
 	case ttl != "":
 		d, err := api.ParseDuration(ttl)
 		if err != nil || d <= 0 {

@@ -152,10 +152,22 @@ func TestRawPutTakesTheExpiryOfAGet(t *testing.T) {
 	for _, headers := range [][]string{
 		{"X-Syncagent-Expires", "tomorrow"},
 		{"X-Syncagent-Expires", "2001-01-01T00:00:00Z"},
-		{"X-Syncagent-Expires", at, "X-Syncagent-TTL", "1h"},
 	} {
 		if r, _ := s.do(t, "PUT", "/v1/kv/bad", "v", headers...); r.StatusCode != 400 {
 			t.Errorf("%q: %v", headers, r.Status)
 		}
+	}
+}
+
+func TestRawPutPrefersItsTTLToTheExpiryOfAGet(t *testing.T) {
+	s := startServer(t)
+	soon := s.service.Now().Add(time.Hour)
+	if r, _ := s.do(t, "PUT", "/v1/kv/grant", "v", "X-Syncagent-Expires", soon.Format(time.RFC3339), "X-Syncagent-TTL", "12h"); r.StatusCode != 204 {
+		t.Fatal(r.Status)
+	}
+	r, _ := s.do(t, "GET", "/v1/kv/grant", "")
+	expires, err := time.Parse(time.RFC3339, r.Header.Get("X-Syncagent-Expires"))
+	if err != nil || !expires.After(soon.Add(time.Hour)) {
+		t.Errorf("want an expiry in 12 hours: %v, %v", expires, err)
 	}
 }
