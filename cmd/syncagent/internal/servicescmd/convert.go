@@ -34,7 +34,7 @@ func runConvert(ctx context.Context, env *cli.Env, _ []string) error {
 		return api.Errorf("file", "%v", err).WithHint("run this as root")
 	}
 	if err != nil {
-		return api.Errorf("partly", "some services keep their files: %v", err).WithHint("correct that, and run this command again")
+		return api.Errorf("partly", "some services keep their files: %v", err).WithHint("correct that, and run `syncagent services convert`")
 	}
 	return nil
 }
