@@ -47,6 +47,7 @@ stage() {
 	# Not in /etc: init and join write the configuration there, and an upgrade would ask about every host's, or replace it.
 	put 644 configs/syncagent.yaml usr/share/doc/syncagent/syncagent.yaml
 	install -d "$root/etc/syncagent"
+	put 644 configs/etc.gitignore usr/share/syncagent/gitignore
 	for f in *.md LICENSE docs/*.md docs/*.svg docs/*.png agent/api/v1/syncagent.proto; do # as in the source, for their links
 		put 644 "$f" "usr/share/doc/syncagent/$f"
 	done
@@ -75,7 +76,9 @@ stage() {
 
 # What both package managers run. Nothing is started before init or join; an upgrade restarts what runs. A service that does
 # not start again is systemd's to report, and no reason to leave the package half installed.
+# The .gitignore is a copy that the package does not own: an operator may edit it, and it has to stay with the keys after a purge.
 after_install='if command -v systemd-sysusers >/dev/null; then systemd-sysusers syncagent.conf; fi
+[ -e /etc/syncagent/.gitignore ] || install -m 644 /usr/share/syncagent/gitignore /etc/syncagent/.gitignore || true
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 	if [ -e /etc/syncagent/enabled ]; then
@@ -204,6 +207,7 @@ END
 }
 
 pack_tar() {
+	put 644 configs/etc.gitignore etc/syncagent/.gitignore # an archive has no script to copy it
 	tar -C "$root" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -cf - . |
 		gzip -9n >"dist/syncagent-$version-linux-$arch.tar.gz"
 }

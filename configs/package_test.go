@@ -35,7 +35,7 @@ func TestPackages(t *testing.T) {
 		"tar": {
 			tools: []string{"tar", "gzip"}, file: "syncagent-1.2.3-linux-arm64.tar.gz",
 			list: func(file string) []string { return []string{"tar", "--numeric-owner", "-tvf", file} },
-			rows: []string{`-rwxr-xr-x 0/0 .* \./usr/bin/syncagent\n`},
+			rows: []string{`-rwxr-xr-x 0/0 .* \./usr/bin/syncagent\n`, `\./etc/syncagent/\.gitignore\n`},
 			not:  "/etc/syncagent/syncagent.yaml", // unpacked over a host, it would replace the host's own
 		},
 	} {
@@ -62,7 +62,7 @@ func TestPackages(t *testing.T) {
 				`/syncagent.service.d/~stop.conf\n`, `/syncagent-mirror@.service.d/~stop.conf\n`,
 				`/syncagent-render@.service.d/~stop.conf\n`, `/syncagent-services.service.d/~stop.conf\n`,
 				`/usr/lib/systemd/system/syncagent-shutdown.service\n`,
-				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`,
+				`/usr/lib/sysusers.d/syncagent.conf\n`, `/usr/share/man/man1/syncagent.1.gz\n`, `/usr/share/syncagent/gitignore\n`,
 				`/usr/share/bash-completion/completions/syncagent\n`, `/usr/share/doc/syncagent/syncagent.yaml\n`,
 				`/usr/share/fish/vendor_completions.d/syncagent.fish\n`, `/usr/share/doc/syncagent/completion.ps1\n`,
 				`/usr/share/doc/syncagent/docs/a.md\n`, `/usr/share/doc/syncagent/docs/a.png\n`, `/usr/share/doc/syncagent/licenses.txt\n`) {
@@ -81,6 +81,20 @@ func TestPackages(t *testing.T) {
 				t.Errorf("it has %s", p.not)
 			}
 		})
+	}
+}
+
+// etckeeper runs `git add --all` in /etc.
+func TestGitLeavesTheSecretsInEtcAlone(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	const script = `mkdir -p syncagent/templates; printf %s "$0" >syncagent/.gitignore; cd syncagent
+		touch identity.key identity.key.old admin.key invitation invitation.key syncagent.yaml syncagent.yaml.rpmsave ca.crt templates/a.key
+		git init -q ..; git add --all ..; git ls-files`
+	added := output(t, t.TempDir(), "sh", "-ec", script, read(t, "etc.gitignore"))
+	if want := ".gitignore\nca.crt\ntemplates/a.key\n"; added != want {
+		t.Errorf("git adds:\n%swant:\n%s", added, want)
 	}
 }
 

@@ -29,7 +29,9 @@ syncagent put /certs/web/a kept
 syncagent mirror /certs/web /srv/web --service web
 syncagent mirror /certs/web /srv/broken --service broken
 sed -i 's/mode: pull/mode: broken/' /etc/syncagent/services/mirror-broken.yaml
-sha256sum /etc/syncagent/*.* /etc/syncagent/services/* >/root/settings
+echo /mine >>/etc/syncagent/.gitignore
+grep -q key /etc/syncagent/.gitignore
+sha256sum /etc/syncagent/.gitignore /etc/syncagent/*.* /etc/syncagent/services/* >/root/settings
 grep -v yaml settings >identity
 grep -q identity.key identity`)
 
