@@ -45,6 +45,7 @@ func mirrorOptions(mc *config.MirrorConfig, s Setup, kind string) (mirror.Option
 		KeepsRenewed: mc.StrictExpiry == config.False,
 		Check:        s.argv(mc.Check),
 		CheckInPlace: mc.CheckInPlace,
+		NoSpare:      s.Shell && s.Service == "",
 		Probe:        s.argv(mc.Probe),
 		Timeout:      time.Duration(mc.Timeout),
 		Waves:        mc.Waves,

@@ -109,3 +109,15 @@ func TestEverySettingReachesItsTrigger(t *testing.T) {
 		return spec
 	}, nil)
 }
+
+func TestG16_OnlyTheAgentAndServicesKeepACopyForChecks(t *testing.T) {
+	for _, c := range []struct {
+		setup Setup
+		keeps bool
+	}{{Setup{}, true}, {Setup{Shell: true, Service: "web"}, true}, {Setup{Shell: true}, false}} {
+		o, _, err := mirrorOptions(&config.MirrorConfig{Prefix: "/p"}, c.setup, "mirror")
+		if err != nil || o.NoSpare == c.keeps {
+			t.Errorf("%+v: NoSpare is %t, error %v", c.setup, o.NoSpare, err)
+		}
+	}
+}

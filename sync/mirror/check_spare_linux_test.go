@@ -47,3 +47,21 @@ func TestG16_SpareCopyOutlastsNeitherAValueNorItsMirror(t *testing.T) {
 		t.Errorf("an erasure finds %q", left)
 	}
 }
+
+func TestG16_NoSpareLeavesNoCopyAfterACheck(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	for n := range 40 {
+		b.src.write(put(fmt.Sprint("/p/", n), "1"))
+	}
+	b.mustOnce()
+	b.opt.Check, b.opt.NoSpare = shell(`test -d "$SYNCAGENT_STAGED"`), true
+	m := b.mirror()
+	defer b.start(m)()
+	b.src.write(put("/p/0", "2"))
+	eventually(t, "the change", func() bool { return b.text("0") == "2" })
+	spare, _ := m.spare.Stray()
+	if _, err := os.Stat(spare); err == nil {
+		t.Error("the mirror keeps a copy")
+	}
+}

@@ -99,7 +99,7 @@ type commands struct {
 	board       *board
 	settings    *settingsTrial
 	journalPath string
-	spare       *check.Spare // nil: the session ends after one pass
+	spare       *check.Spare // nil: no copy is kept
 	*commandLog
 }
 

@@ -87,7 +87,7 @@ func (m *Mirror) newSession(j *journal.Journal, use purpose) *session {
 	s.fetcher = &fetcher{site: at}
 	s.settler = newSettler(at.dir, o.publishes(), s.settleFor, openFor)
 	s.commands = &commands{journalPath: m.journalPath, site: at, run: m.run, board: m.board, settings: s.settings, commandLog: &m.commands}
-	if use == forRun {
+	if use == forRun && !o.NoSpare {
 		s.commands.spare = m.spare
 		j.BeforeChange(m.spare.Forget)
 	}
