@@ -91,6 +91,7 @@ func (one *Mirror) textWith(path string, v record.Version, visible bool) (s mirr
 	}
 	if s.SameText { // the file works, but no command has seen the value
 		s.Verdict.Tests = 0
+		s.Trial = s.Trial || one.Text().AwaitsProbe()
 	}
 	s.Missing = s.Missing || s.Version != text || text.IsZero()
 	behind := used.Compare(v) < 0

@@ -21,14 +21,18 @@ import (
 //
 // Nothing is postponed if the check fails with the old files. It may ask the application, and would refuse the repair for what that has loaded.
 //
+// If the later change brings back the last good text of a template, it gets no trial, because a text is its own version. The application
+// has to start with that text all the same. So the lookout probes it, and waits for that change end only when the probe has passed.
+//
 // The journal has these runs as due all along, so a crash loses none.
 
 // maxPostponed is how long an application may run other files than those on the disk.
 const maxPostponed = 5 * time.Minute
 
-// postponement holds the commands for the files of such a rollback. Only isOn is safe for concurrent use.
+// postponement holds the commands for the files of such a rollback. Only on and textBack are safe for concurrent use.
 type postponement struct {
 	on        atomic.Bool
+	textBack  atomic.Bool // the last good text is wanted again; it stays set after the postponement, until the probe has passed
 	overtaken step.Overtaken
 	until     time.Time
 }
@@ -63,6 +67,16 @@ func (rb *rollback) yield(ctx context.Context, trial []journal.Undo, began time.
 	rb.lookout.postpone(paths, began)
 	rb.holdCommands()
 	return nil
+}
+
+// noteTextBack is called before a step, which may record the values of an unchanged text as passed.
+func (s *session) noteTextBack() {
+	if !s.postponed.isOn() || s.kind.composer == nil {
+		return
+	}
+	wanted, _ := s.desired.At(s.o.File)
+	had, hasFile := s.j.Base(s.o.File)
+	s.postponed.textBack.Store(hasFile && wanted.Version == had.Version && s.stepper.Supersedes(s.postponed.overtaken))
 }
 
 // reviewPostponement is called at the end of a pass, before the runs that are owed.
@@ -122,6 +136,8 @@ func (l *lookout) endPostponement() {
 		l.paused = true
 		l.cancel()
 		l.failsSince, l.failedLast = time.Time{}, time.Time{}
-		l.setDue(l.wasDue)
+		textBack := l.postponed.textBack.Load()
+		l.up = l.up && !textBack
+		l.setDue(l.wasDue || textBack)
 	})
 }

@@ -170,6 +170,9 @@ func (l *lookout) setDue(due bool) {
 		err = l.state.RemoveFile(unprobedFile)
 	}
 	l.due = due
+	if !due && !l.postponed.isOn() { // else the overtaken files have passed
+		l.postponed.textBack.Store(false)
+	}
 	if l.down && !due {
 		l.down, l.revived = false, true
 		l.judgeOldFiles(step.OldFilesPassed)

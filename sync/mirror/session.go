@@ -316,6 +316,7 @@ func (s *session) pass(ctx context.Context) (err error) {
 		maps.Copy(confirmed, s.board.confirmedRemovals()) // a change that was forced during the last step must not go without them
 		p, err := s.plan(ctx, confirmed)
 		if err == nil {
+			s.noteTextBack()
 			s.stepper.DelayRemovals(&p)
 			err = s.settle(ctx, &p)
 		}

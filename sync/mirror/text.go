@@ -71,6 +71,9 @@ func (t Text) WithVerdictOn(path string, p Progress) Progress {
 	return p
 }
 
+// AwaitsProbe reports whether the last good text has come back during the probe of another one, and has not passed the probe since.
+func (t Text) AwaitsProbe() bool { return t.m.postponed.textBack.Load() }
+
 // WithRefusalOf returns the progress of a composed file for a version of a value that it lacks. If that was refused, it stays so in
 // every text with other backends. Why is the fault to report.
 func (t Text) WithRefusalOf(path string, v record.Version, why string, p Progress) Progress {

@@ -20,6 +20,11 @@ func (s *Stepper) WaitsWith(o Overtaken) bool {
 	if !o.isChange || len(pending.Waiting()) == 0 || pending.Decision.Held {
 		return false
 	}
+	return s.Supersedes(o)
+}
+
+// Supersedes reports whether the source has each value of an overtaken step, or a later write at its path.
+func (s *Stepper) Supersedes(o Overtaken) bool {
 	var inText Values
 	if s.o.Composer != nil {
 		inText = ParseValues(s.desired(s.o.File).MadeOf)
