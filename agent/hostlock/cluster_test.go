@@ -50,6 +50,7 @@ type host struct {
 	locks   *Locks // nil while its agent is off
 	stop    func() // ends its agent, which saves nothing then
 	mirrors []Mirror
+	follows int // how often its agent has asked for them
 	denied  map[string]holdup.Reason
 }
 
@@ -110,7 +111,7 @@ func (h *host) start() {
 	locks := Open(Options{
 		File: h.file, Store: h, Network: h, Log: slog.New(slog.DiscardHandler),
 		AwaitCatchUp: func(context.Context) bool { return true },
-		Mirrors:      func() (all []Mirror) { h.change(func() { all = h.mirrors }); return all },
+		Mirrors:      func() (all []Mirror) { h.change(func() { all = h.mirrors; h.follows++ }); return all },
 		SetDenied:    func(denied map[string]holdup.Reason) { h.change(func() { h.denied = denied }) },
 	})
 	ctx, cancel := context.WithCancel(h.t.Context())

@@ -82,6 +82,13 @@ func (b *ledger) follow(mirrors []Mirror) (added map[string]pause.Signal) {
 	return added
 }
 
+// isEmpty reports whether the host has no lock, and its file says so.
+func (b *ledger) isEmpty() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.byPrefix) == 0 && !b.unsaved
+}
+
 // dropGone removes the users that have sent no request for a while. A user whose application may be down stays as long as the host has
 // its mirror. The caller has locked mu.
 func (b *ledger) dropGone(l *lock, mirrors []Mirror) {

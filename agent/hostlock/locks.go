@@ -17,7 +17,7 @@ import (
 
 // This file says what the locks need from their agent, and joins their parts: the ledger, the writer and the rounds.
 
-// followInterval is the time between two comparisons of the locks with the mirrors of the host.
+// followInterval is the time between two comparisons of the locks with the mirrors of the host, while it has a lock.
 const followInterval = time.Second
 
 // Options are what the locks need from their agent. All fields are required.
@@ -86,7 +86,7 @@ type Mirror struct {
 type Locks struct {
 	// The ledger records who has or wants each lock. Its exported methods answer the users, the waves and `syncagent status`.
 	*ledger
-	// MirrorsChanged is for the caller to notify when Options.Mirrors may have another result. It saves up to a second.
+	// MirrorsChanged is for the caller to notify when Options.Mirrors may have another result. A host without locks waits for that.
 	MirrorsChanged pause.Signal
 
 	// o has the options of Open.
@@ -110,13 +110,21 @@ func Open(o Options) *Locks {
 func (h *Locks) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for more := true; more; more = h.MirrorsChanged.WaitOr(ctx, pause.Beat(followInterval)) {
+	for more := true; more; more = h.MirrorsChanged.WaitOr(ctx, h.nextFollow()) {
 		for prefix, wake := range h.follow(h.o.Mirrors()) {
 			r := &rounds{prefix: prefix, wake: wake, ledger: h.ledger, writer: h.writer, store: h.o.Store, network: h.o.Network, log: h.o.Log}
 			running.Go(func() { r.run(ctx, h.o.AwaitCatchUp) })
 		}
 		h.o.SetDenied(h.denials())
 	}
+}
+
+// nextFollow returns the timer for the next comparison. It is nil while the ledger is empty: a new lock notifies MirrorsChanged.
+func (h *Locks) nextFollow() <-chan time.Time {
+	if h.isEmpty() {
+		return nil
+	}
+	return pause.Beat(followInterval)
 }
 
 // Leave takes this host out of all restart locks, until stay is called or the agent restarts. It returns stay even with an error.

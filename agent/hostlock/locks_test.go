@@ -155,6 +155,26 @@ func TestHostThatLosesItsMirrorBlocksNobody(t *testing.T) {
 	})
 }
 
+func TestHostWithoutLocksWaitsForAChangeOfItsMirrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web1, _ := newCluster(t, 10*time.Millisecond)
+		web1.mirrors = nil
+		web1.start()
+		time.Sleep(time.Minute)
+		web1.change(func() {
+			if web1.follows != 1 {
+				t.Errorf("it has asked for its mirrors %d times", web1.follows)
+			}
+			web1.mirrors = []Mirror{{Dir: testDir, Lock: testLock}}
+		})
+		web1.locks.MirrorsChanged.Notify()
+		synctest.Wait()
+		if web1.locks.isEmpty() {
+			t.Error("it lacks the lock of its new mirror")
+		}
+	})
+}
+
 func TestHostThatLeavesWritesNoValueUntilItStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		web1, _ := startCluster(t)

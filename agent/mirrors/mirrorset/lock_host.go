@@ -44,7 +44,7 @@ func (s *Set) openLocks(file string) *hostlock.Locks {
 	})
 }
 
-// lockedMirrors implements hostlock.Options.Mirrors. It must stay cheap, since it is called every second, even on hosts without a lock.
+// lockedMirrors implements hostlock.Options.Mirrors. It must stay cheap, since it is called every second on a host with a lock.
 func (s *Set) lockedMirrors() (all []hostlock.Mirror) {
 	for _, one := range s.outlines() {
 		if !one.Removed {
