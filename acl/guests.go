@@ -162,7 +162,11 @@ func (p *Policy) Permanent(k record.PublicKey) bool {
 
 // InvitesPermanently reports whether the text has a permanent invitation, open or ended.
 func (p *Policy) InvitesPermanently() bool {
-	return slices.ContainsFunc(p.File().Invitations(), func(i Invitation) bool { return i.Permanent })
+	p = p.orNone()
+	p.permanent.once.Do(func() {
+		p.permanent.exists = slices.ContainsFunc(p.file.Invitations(), func(i Invitation) bool { return i.Permanent })
+	})
+	return p.permanent.exists
 }
 
 // Absent returns the hosts that were away for longer than their invitations allow, the last to go first. They must not be changed.

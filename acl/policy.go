@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"syncagent/internal/erasure"
 	"syncagent/internal/record"
@@ -33,6 +34,12 @@ type Policy struct {
 	members []record.PublicKey // ascending
 
 	reviewed map[record.PublicKey][]keepIndex // in place of keeps, for keys that only some sides of a fork revoke
+
+	// permanent has the result of InvitesPermanently, which an agent calls every second.
+	permanent struct {
+		once   sync.Once
+		exists bool
+	}
 }
 
 // forever is the time up to which writes of a key count that is not retired.
