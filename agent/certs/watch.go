@@ -166,7 +166,8 @@ func (w *Watch) take(e crdtstore.Event) error {
 func (w *Watch) look(now time.Time) {
 	counts := func(string) bool { return true }
 	if w.Selection != nil {
-		counts = w.Selection()
+		selection := sync.OnceValue(w.Selection) // a host without certificates does not ask its mirrors
+		counts = func(at string) bool { return selection()(at) }
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
