@@ -1,7 +1,9 @@
 package mirrorset
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
 
 	"syncagent/agent/config"
 	"syncagent/internal/alarmcode"
@@ -10,10 +12,12 @@ import (
 // envFilesIn returns the text of an alarm for each .env file of a service in a directory, by the name of the file.
 func envFilesIn(dir string) map[string]string {
 	found := map[string]string{}
-	for _, kind := range []string{"mirror", "render"} {
-		files, _ := filepath.Glob(filepath.Join(dir, kind+"-*.env")) // the pattern is valid
-		for _, file := range files {
-			found[filepath.Base(file)] = "services are stored as YAML in " + config.ServicesDir + ", and this file has not been converted"
+	files, _ := os.ReadDir(dir) // what cannot be listed raises no alarm
+	for _, file := range files {
+		name := file.Name()
+		ofService := strings.HasPrefix(name, "mirror-") || strings.HasPrefix(name, "render-")
+		if ofService && strings.HasSuffix(name, ".env") {
+			found[name] = "services are stored as YAML in " + config.ServicesDir + ", and this file has not been converted"
 		}
 	}
 	return found

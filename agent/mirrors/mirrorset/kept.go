@@ -91,17 +91,15 @@ func (k *keeper) look(mirrors []state.Full, now time.Time) {
 	present, deadlines := map[string]bool{}, map[string]time.Time{}
 	for i := range mirrors {
 		m := &mirrors[i]
-		key := cmp.Or(m.Key, m.Status.GetDir()) + " " + m.Status.GetPrefix()
-		runs := goodVersions(m)
-		mayStayBehind := m.Guarded || m.Gated || m.Good.Known || len(runs) > 0 || m.Status.GetCause() == alarmcode.CauseNoRoom
-		if k.mirrors[key] == nil && !mayStayBehind {
+		key, needsKeeping := keptKey(m.Key, m), mayStayBehind(m)
+		if k.mirrors[key] == nil && !needsKeeping {
 			continue
 		}
 		its := cmp.Or(k.mirrors[key], &keptFiles{})
 		k.mirrors[key], present[key] = its, true
-		k.noteVersions(its, m, runs)
+		k.noteVersions(its, m, goodVersions(m))
 		k.noteState(its, m, now)
-		if !mayStayBehind && namesItsVersions(m) && len(its.Versions) == 0 && its.Frozen.IsZero() {
+		if !needsKeeping && namesItsVersions(m) && len(its.Versions) == 0 && its.Frozen.IsZero() {
 			delete(k.mirrors, key)
 		}
 		if m.Gated {
@@ -115,6 +113,21 @@ func (k *keeper) look(mirrors []state.Full, now time.Time) {
 	}
 	k.deadlines.Store(&deadlines)
 	k.flush()
+}
+
+// keptKey returns the key in keeper.mirrors of a mirror with an Outline.Key and a state.
+func keptKey(key string, m *state.Full) string {
+	return cmp.Or(key, m.Status.GetDir()) + " " + m.Status.GetPrefix()
+}
+
+// has reports whether look needs the state of a mirror even if it cannot stay behind. Key is Outline.Key.
+func (k *keeper) has(key string, m *state.Full) bool {
+	return len(k.mirrors) > 0 && k.mirrors[keptKey(key, m)] != nil
+}
+
+// mayStayBehind reports whether a mirror may run other versions than the store shows.
+func mayStayBehind(m *state.Full) bool {
+	return m.Guarded || m.Gated || m.Good.Known || m.Status.GetCause() == alarmcode.CauseNoRoom || len(goodVersions(m)) > 0
 }
 
 // goodVersions returns the last good versions that the store has replaced, by path.

@@ -46,9 +46,11 @@ type filesQuestion struct {
 func (s *Set) list() []listed { return append(s.current().listed(), s.services.listed()...) }
 
 // outlines returns those of all mirrors.
-func (s *Set) outlines() (all []state.Outline) {
-	for _, one := range s.list() {
-		all = append(all, one.Outline())
+func (s *Set) outlines() []state.Outline {
+	list := s.list()
+	all := make([]state.Outline, len(list))
+	for i, one := range list {
+		all[i] = one.Outline()
 	}
 	return all
 }

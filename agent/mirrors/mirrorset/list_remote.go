@@ -34,9 +34,11 @@ func (s *services) listed() (all []listed) {
 
 // inOrder returns the services by directory. The caller holds mu.
 func (s *services) inOrder() []*service {
-	return slices.SortedFunc(maps.Values(s.list), func(a, b *service) int {
-		return cmp.Or(cmp.Compare(a.Dir, b.Dir), cmp.Compare(a.Journal, b.Journal))
-	})
+	return slices.SortedFunc(maps.Values(s.list), byDirectory)
+}
+
+func byDirectory(a, b *service) int {
+	return cmp.Or(cmp.Compare(a.Dir, b.Dir), cmp.Compare(a.Journal, b.Journal))
 }
 
 func (r remote) Outline() state.Outline {

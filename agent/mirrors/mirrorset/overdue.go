@@ -69,6 +69,8 @@ type waits struct {
 	began   time.Time
 	oldest  map[waitKey]wait
 	watched map[waitKey]time.Time // since when this process has seen it without a break
+
+	savedNone bool // the file has began, and no waits
 }
 
 // waitsFile is the content of the file.
@@ -206,6 +208,10 @@ func describeWait(s *state.Full, kind waitKind, w wait) alarm.Alarm {
 func (w *waits) save(now time.Time) {
 	if w.began.IsZero() || w.began.After(now) { // the clock may have been set back
 		w.began = now
+		w.savedNone = false
+	}
+	if w.savedNone && len(w.oldest) == 0 {
+		return
 	}
 	byMirror := map[string]map[waitKind]wait{}
 	for key, its := range w.oldest {
@@ -218,12 +224,13 @@ func (w *waits) save(now time.Time) {
 		byMirror[key.mirror][key.kind] = its
 	}
 	w.file.SaveOrLog(waitsFile{w.began, byMirror}, w.log.Warn, "cannot record how long mirrors have waited: after a restart the time counts anew")
+	w.savedNone = len(byMirror) == 0 && !w.file.Unsaved()
 }
 
 // updateOverdue raises and clears the alarm about waits that take too long. The keeper gets the same states.
 func (s *Set) updateOverdue() {
 	var states []state.Full
-	for _, one := range s.list() {
+	for _, one := range append(s.current().listed(), s.services.listedUnlessSettled(s.keeper)...) {
 		if one.Outline().Stalled {
 			states = append(states, state.Full{Mirror: one.State()}) // without its changes, it seems to wait for nothing
 		} else {
@@ -249,6 +256,28 @@ func (s *Set) updateOverdue() {
 	default: // a rollout may have ended while this host was off
 	}
 	s.o.Alarms.ReplaceWith(alarmcode.MirrorOverdue, s.keeper.addDeadlines(alarmcode.MirrorOverdue, alarms))
+}
+
+// listedUnlessSettled returns the services by directory, without those that wait for nothing and of which the keeper keeps nothing.
+func (s *services) listedUnlessSettled(k *keeper) (some []listed) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var open []*service
+	for _, one := range s.list {
+		if one.gate != nil || !isSettled(&one.last) || k.has(one.memoryName(), &one.last) {
+			open = append(open, one)
+		}
+	}
+	slices.SortFunc(open, byDirectory)
+	for _, one := range open {
+		some = append(some, remote{s, one})
+	}
+	return some
+}
+
+// isSettled reports whether a mirror has no kind of wait, and needs no old versions.
+func isSettled(m *state.Full) bool {
+	return m.Word() == mirror.StateOK && len(m.Waiting) == 0 && len(m.Unsettled) == 0 && !mayStayBehind(m)
 }
 
 // explainsWait reports whether an alarm of a mirror says why it waits, so that a second one would add nothing.

@@ -22,20 +22,27 @@ const (
 // rolloutWatch finds rollouts that nobody continues. Their age is that of a value, so restarts do not reset it. One goroutine uses it.
 type rolloutWatch struct {
 	prefixes []string // of the rollouts at the last search
-	cursor   string   // of the store then
+	view     [32]byte // the digest of the store before that
 	next     time.Time
 }
 
 // abandoned returns the message for each rollout that has been without a driver for too long, by its prefix. Only those count that
 // concern the files of this host, whose prefixes are shown, or that it has driven last. No time counts before began, see waits.
 func (w *rolloutWatch) abandoned(store *crdtstore.Store, self record.PublicKey, began time.Time, shown func() []string) (map[string]string, error) {
+	view, _ := store.View() // before the snapshot, so that no later change counts as searched
+	searchIsDue := view != w.view && !time.Now().Before(w.next)
+	if !searchIsDue && len(w.prefixes) == 0 {
+		return nil, nil
+	}
 	snap, err := store.Snapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
-	if err := w.search(snap); err != nil {
-		return nil, err
+	if searchIsDue {
+		if err := w.search(snap, view); err != nil {
+			return nil, err
+		}
 	}
 	messages := map[string]string{}
 	for _, prefix := range w.prefixes {
@@ -58,16 +65,13 @@ func (w *rolloutWatch) abandoned(store *crdtstore.Store, self record.PublicKey, 
 	return messages, nil
 }
 
-// search looks for rollouts if that is due.
-func (w *rolloutWatch) search(snap *crdtstore.Snapshot) error {
+// search looks for rollouts.
+func (w *rolloutWatch) search(snap *crdtstore.Snapshot, view [32]byte) error {
 	start := time.Now()
-	if start.Before(w.next) || snap.Cursor() == w.cursor {
-		return nil
-	}
 	prefixes, err := snap.Rollouts("/")
 	w.next = start.Add(min(max(searchShare*time.Since(start), searchEveryMin), searchEveryMax))
 	if err == nil {
-		w.prefixes, w.cursor = prefixes, snap.Cursor()
+		w.prefixes, w.view = prefixes, view
 	}
 	return err
 }

@@ -12,9 +12,11 @@ import (
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/config"
 	"syncagent/agent/mirrors"
+	"syncagent/agent/mirrors/internal/gates"
 	"syncagent/agent/mirrors/internal/state"
 	"syncagent/agent/rollout"
 	"syncagent/crdtstore"
+	"syncagent/internal/alarmcode"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/internal/test/testkit"
@@ -101,6 +103,52 @@ func TestTwinDoesNotPostponeAnAlarm(t *testing.T) {
 	}
 	if messages["/d"].Message == "" {
 		t.Error("no alarm")
+	}
+}
+
+func TestOnlySettledServicesAreSkipped(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change        func(one *service)
+		kept, skipped bool
+	}{
+		"idle":            {change: func(*service) {}, skipped: true},
+		"kept earlier":    {change: func(*service) {}, kept: true},
+		"syncing":         {change: func(one *service) { one.last.Status.State = string(mirror.StateSyncing) }},
+		"without room":    {change: func(one *service) { one.last.Status.Cause = alarmcode.CauseNoRoom }},
+		"with waves":      {change: func(one *service) { one.gate = &gates.Gate{} }},
+		"with a check":    {change: func(one *service) { one.last.Good.Known = true }},
+		"refusing":        {change: func(one *service) { one.last.Refused = refusingMirror().Refused }},
+		"waiting":         {change: func(one *service) { one.last.Waiting = []mirror.Planned{{Path: "/app/new"}} }},
+		"running command": {change: func(one *service) { one.last.Unsettled = []progress.Verdict{{Result: progress.ResultOpen}} }},
+	} {
+		one := &service{last: state.Full{Status: appMirror(mirror.StateOK).Status}}
+		one.Dir = "/out"
+		c.change(one)
+		b := newKeeperBench(t)
+		if c.kept {
+			b.looks(1, refusingMirror())
+		}
+		s := &services{list: map[string]*service{"id": one}}
+		if skipped := len(s.listedUnlessSettled(b.keeper)) == 0; skipped != c.skipped {
+			t.Errorf("%s: skipped is %t", name, skipped)
+		}
+	}
+}
+
+func TestEndOfTheLastWaitIsSaved(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "waits.json")
+	w, now := openWaits(file, quiet()), time.Now()
+	for i, word := range []mirror.State{mirror.StateOK, mirror.StateSyncing, mirror.StateOK} {
+		for range 2 {
+			now = now.Add(overdueInterval)
+			w.overdue([]state.Full{appMirror(word)}, now)
+			w.save(now)
+		}
+		if saved := openWaits(file, quiet()).oldest; len(saved) != i%2 {
+			t.Errorf("while the mirror is %s, the file has %v", word, saved)
+		}
 	}
 }
 
