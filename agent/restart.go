@@ -19,7 +19,7 @@ import (
 // restartWhenUnbound returns an error when the agent should be started again for that reason, and nil when ctx ends.
 func (r *running) restartWhenUnbound(ctx context.Context) error {
 	worked := workingDirs{}
-	for pause.ForBeat(ctx, time.Second) {
+	for range pause.Beats(ctx, time.Second) {
 		own := r.mirrors.Configured() // services have sandboxes of their own
 		if dir := worked.unbound(own); dir != "" && !losesOnRestart(r.agent.alarms.List()) {
 			return &api.Error{

@@ -91,7 +91,7 @@ func (m *meeting) due(now time.Time, members int, found peer.ID) bool {
 func (ad *admission) meetLoop(ctx context.Context) {
 	meetings := map[string]*meeting{} // by address
 	report := ad.alarm.onChange(alarmcode.Invitation)
-	for pause.ForBeat(ctx, meetFirst) {
+	for range pause.Beats(ctx, meetFirst) {
 		present := map[string]*meeting{}
 		var looking sync.WaitGroup
 		targets := ad.targetsToMeet()

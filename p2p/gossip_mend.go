@@ -48,8 +48,8 @@ func (m *mender) run(ctx context.Context) {
 		return
 	}
 	defer announce.Close() //nolint:errcheck // fails only if it is closed twice
-	for pause.ForBeat(ctx, hintEvery) {
-		for _, s := range m.due(time.Now()) {
+	for now := range pause.Beats(ctx, hintEvery) {
+		for _, s := range m.due(now) {
 			m.log.Debug("gossip with a peer is restarted", "peer", s.id)
 			m.resetGossip(s.id)
 			// Every agent speaks gossipsub. This event has it open a stream if it has none.

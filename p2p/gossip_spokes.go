@@ -32,7 +32,7 @@ type spokes struct {
 }
 
 func (sp *spokes) run(ctx context.Context) {
-	for pause.ForBeat(ctx, hintEvery) {
+	for range pause.Beats(ctx, hintEvery) {
 		members := sp.sessions.sorted()
 		sp.tellIfFew(members)
 		sp.feed(members)

@@ -58,7 +58,7 @@ func (n *Node) Relayed() map[record.PublicKey]Contact {
 }
 
 func (rc *rollCall) run(ctx context.Context) {
-	for pause.ForBeat(ctx, callEvery) {
+	for range pause.Beats(ctx, callEvery) {
 		connected := rc.sessions.sorted()
 		if !rc.wanted.Load() || rc.rests(connected) {
 			continue

@@ -23,8 +23,7 @@ func (n *Node) tickLoop(ctx context.Context) {
 	reportDoubles := n.alarm.onChange(alarmcode.IdentityReused)
 	reportDiverged := n.alarm.onChange(alarmcode.Diverged)
 	reportTooOld := n.alarm.onChange(alarmcode.PeerTooOld)
-	for pause.ForBeat(ctx, hintEvery) {
-		now := time.Now()
+	for now := range pause.Beats(ctx, hintEvery) {
 		n.sampleLines()
 		for _, s := range n.watch.look(now) {
 			n.toggleMute(s)

@@ -29,7 +29,7 @@ const (
 // while values wait.
 func (o Responder) HandOverWithdrawn(ctx context.Context) error {
 	var h handover
-	for pause.ForBeat(ctx, withdrawnLook) {
+	for range pause.Beats(ctx, withdrawnLook) {
 		h.look(ctx, o)
 	}
 	return nil

@@ -250,7 +250,7 @@ func (s *Set) Run(ctx context.Context) error {
 		{alarmInterval, func() { s.silence.hearFar(ctx) }}, {alarmInterval, func() { s.silence.count(ctx, s.listsExpiring) }},
 	} {
 		all.Go(func() error {
-			for pause.ForBeat(ctx, look.every) {
+			for range pause.Beats(ctx, look.every) {
 				look.do()
 			}
 			return nil

@@ -2,6 +2,7 @@ package pause
 
 import (
 	"context"
+	"iter"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -29,3 +30,23 @@ func Beat(d time.Duration) <-chan time.Time { return time.After(ToBeat(d)) }
 
 // ForBeat returns true at the next beat, or false as soon as ctx ends.
 func ForBeat(ctx context.Context, d time.Duration) bool { return For(ctx, ToBeat(d)) }
+
+// Beats yields the time of each beat until ctx ends. It skips the beats that pass while the body of the loop runs. Unlike a loop over
+// ForBeat, it makes no garbage at a beat.
+func Beats(ctx context.Context, d time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		timer := time.NewTimer(ToBeat(d))
+		defer timer.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-timer.C:
+			}
+			if !yield(time.Now()) {
+				return
+			}
+			timer.Reset(ToBeat(d))
+		}
+	}
+}
