@@ -28,6 +28,7 @@ type keeper struct {
 	board     *board
 	displaced displaced.Files
 	edits     editCopies
+	dropped   time.Time // when findReplaced last removed what has expired
 
 	// These are empty between passes.
 	name  string // name beside the journal; empty: none is made yet
@@ -249,10 +250,16 @@ func (k *keeper) displaces(i plan.Item) bool {
 // restoreDisplaced puts back what a rollout has replaced that is taken back.
 func (k *keeper) restoreDisplaced() error { return k.displaced.Restore(k.dir.trees(), k.j) }
 
+// dropEvery is how often a running mirror removes what was kept for a month.
+const dropEvery = time.Hour
+
 // findReplaced sets Status.Replaced to the newest directory of replaced files, after those are removed whose time is over.
 func (k *keeper) findReplaced() {
-	if err := statedir.DropExpired(k.disk, k.o.StateDir, k.needsBackup); err != nil {
-		k.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", k.o.Dir, "error", err)
+	if time.Since(k.dropped) >= dropEvery {
+		k.dropped = time.Now()
+		if err := statedir.DropExpired(k.disk, k.o.StateDir, k.needsBackup); err != nil {
+			k.o.Log.Warn("replaced files that were kept for a month cannot be removed", "dir", k.o.Dir, "error", err)
+		}
 	}
 	keptIn := k.state.NewestReplaced()
 	k.board.set(func(st *Status) { st.Replaced = keptIn })

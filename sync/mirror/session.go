@@ -343,7 +343,8 @@ func (s *session) pass(ctx context.Context) (err error) {
 	}
 	s.delayer.afterPass()
 	s.board.endConfirmations(confirmedAtStart, s.todo.isPending)
-	s.retired = s.o.swaps() || s.todo.isFull() // a mirror that has stopped swapping has old generations for a while
+	// A mirror that has stopped swapping has old generations for a while. Looking for them lists the root, which a hundred templates may share.
+	s.retired = s.o.swaps() || (s.todo.isFull() && !s.generations.foundNone)
 	s.todo.endPass()
 	if s.stepper.Standing().Pinned { // LastGood must not take these files for those of the source
 		s.board.set(func(st *Status) { st.State = StateStarting })

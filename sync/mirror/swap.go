@@ -49,6 +49,7 @@ type generations struct {
 
 	unshareDue <-chan time.Time // receives when it is time for unshareOld; nil: nothing is left to it
 	dropDue    <-chan time.Time // receives when the grace of all old generations is over
+	foundNone  bool             // the last dropRetired has seen no generation. Only a mirror that swaps makes new ones
 }
 
 // openLive opens the generation that the journal names.

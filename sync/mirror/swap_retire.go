@@ -84,9 +84,11 @@ func (g *generations) dropRetired(root fsys.Dir) {
 	if now.Unfinished() {
 		needed[now.PrevGeneration] = true
 	}
-	if err := g.state.DropGenerations(root, g.grace, needed); err != nil {
+	found, err := g.state.DropGenerations(root, g.grace, needed)
+	if err != nil {
 		g.o.Log.Warn("an old generation cannot be removed", "dir", g.o.Dir, "error", err)
 	}
+	g.foundNone = !found && err == nil
 }
 
 // dropRetiredAlone is dropRetired without a session. Old generations hold deleted secrets, so they must not wait for the next pass

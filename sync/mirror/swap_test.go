@@ -136,6 +136,20 @@ func TestSwapRemovesOldGenerationsAfterAGrace(t *testing.T) {
 	b.expectSeen(map[string]string{"a": "3"})
 }
 
+func TestOldGenerationsGoAfterSwappingHasEnded(t *testing.T) {
+	t.Parallel()
+	b := swapBench(t)
+	b.src.write(put("/p/a", "1"))
+	b.mustOnce()
+	b.opt.Swap = ""
+	b.mustOnce()
+	b.opt.Recheck = 20 * time.Millisecond
+	m := b.mirror()
+	m.grace = 2 * time.Second // so that the first pass usually has to leave them
+	defer b.start(m)()
+	eventually(t, "removed", func() bool { return b.generations() == 0 })
+}
+
 func TestSwapIsForPullOnly(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []Mode{ModePush, ModeBoth} {

@@ -207,24 +207,29 @@ func (s State) NewestReplaced() (path string) {
 }
 
 // DropGenerations removes the generations that were replaced more than grace ago and are not needed. It looks in the state directory
-// and in the mirror's root, if that is not nil.
-func (s State) DropGenerations(root fsys.Dir, grace time.Duration, needed layout.Set) error {
+// and in the mirror's root, if that is not nil. Found says that there was a generation, whether or not it stays.
+func (s State) DropGenerations(root fsys.Dir, grace time.Duration, needed layout.Set) (found bool, err error) {
 	drop := func(from fsys.Dir, start string) error {
 		return expire(from, grace, func(e fs.DirEntry) (at time.Time) {
-			if dir, own := strings.CutPrefix(e.Name(), start); own && layout.IsGeneration(dir) && !needed[dir] {
+			dir, own := strings.CutPrefix(e.Name(), start)
+			if !own || !layout.IsGeneration(dir) {
+				return at
+			}
+			found = true
+			if !needed[dir] {
 				at = modified(e)
 			}
 			return at
 		})
 	}
-	err := s.With(func(dir fsys.Dir) error { return drop(dir, s.start) })
+	err = s.With(func(dir fsys.Dir) error { return drop(dir, s.start) })
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
 	if root != nil {
 		err = errors.Join(err, drop(root, ""))
 	}
-	return err
+	return found, err
 }
 
 // DropLeftovers removes the old generations, the backup and the staged files of a mirror that has stopped for good, here and in its root.
@@ -233,7 +238,8 @@ func (s State) DropLeftovers(rootPath string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	err = errors.Join(err, s.DropGenerations(nil, AtOnce, nil))
+	_, undropped := s.DropGenerations(nil, AtOnce, nil)
+	err = errors.Join(err, undropped)
 	root, gone := s.disk.OpenDir(rootPath)
 	if gone != nil { // or it is a single file, or behind a link of another user
 		return err
@@ -243,7 +249,8 @@ func (s State) DropLeftovers(rootPath string) error {
 		return err
 	}
 	if live, unknown := root.Readlink(layout.LiveLink); unknown == nil {
-		err = errors.Join(err, s.DropGenerations(root, AtOnce, layout.NewSet(live)))
+		_, undropped = s.DropGenerations(root, AtOnce, layout.NewSet(live))
+		err = errors.Join(err, undropped)
 	}
 	return errors.Join(err, root.RemoveAll(layout.NextDir))
 }
