@@ -8,7 +8,7 @@ import (
 
 // tidyings returns the intervals that end with a tidying, if each allocates so many MiB beside 32 MiB that are in use.
 func tidyings(cost time.Duration, mebibytes []uint64) (intervals []int) {
-	var t tidy
+	t := tidy{least: leastGarbage}
 	var allocated uint64
 	for i, n := range mebibytes {
 		allocated += n << 20
@@ -40,7 +40,7 @@ func TestWhenMemoryIsGivenBack(t *testing.T) {
 }
 
 func TestSmallHeapIsNotCollectedForLittleGarbage(t *testing.T) {
-	var small tidy
+	small := tidy{least: leastGarbage}
 	if small.due(leastGarbage/2, 1<<20) || !small.due(2*leastGarbage, 1<<20) {
 		t.Error("want a collection only for more than leastGarbage")
 	}
