@@ -2,6 +2,7 @@ package template
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -19,6 +20,7 @@ import (
 //
 // The last items are those of the last good text, so a backend that a check has refused is never among them. They keep their versions,
 // and mirrors and waves see no change before they go. While they are kept they are saved, since the store drops expired values.
+// A file without such a record may have any items, so an empty list keeps that whole file.
 
 // listsSuffix follows Options.Lists in the name of the file with these items.
 const listsSuffix = "-lists"
@@ -115,6 +117,24 @@ func (r *run) requireSafeItems() {
 	clear(r.used.kept)
 }
 
+// checkRecorded returns an error that wraps a MissingError if a text would empty a list in a file of which the Source has no record.
+func (s *Source) checkRecorded(used *Used) error {
+	var unknown []string
+	for _, list := range used.emptyLists {
+		if len(list.Kept) == 0 {
+			unknown = append(unknown, list.Prefix)
+		}
+	}
+	if len(unknown) == 0 || s.o.Lists == "" {
+		return nil
+	}
+	recorded := len(s.remembered()) > 0 || slices.ContainsFunc(s.emptied.all(), func(v listedValue) bool { return v.once })
+	if recorded || stampOf(s.o.Path).size == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w, and no record of the last items: the file stays as it is until there is a value, or you remove it", &MissingError{unknown})
+}
+
 // mayKeep reports whether a value may stay in a list that would be empty without it. A secret or a grant has to expire on time.
 func (s *Source) mayKeep(v Value) bool {
 	return !v.Expires || (mayStay(v) && !s.o.Strict)
@@ -208,7 +228,19 @@ func (s *Source) contentsOf(ctx context.Context, versions map[string]record.Vers
 // rememberItems saves what the empty lists of a text keep. It also saves the versions that were expelled: the text may not be in the file
 // yet, so the next rendering has to make it again.
 func (s *Source) rememberItems(items []Value, expelled map[string]record.Version) {
-	if err := s.emptied.commit(s.keepable(items), expelled); err != nil {
+	values := make([]listedValue, 0, len(items)+len(expelled))
+	for _, v := range items {
+		v.ExpiresAt, v.Renewed = time.Time{}, false
+		listed := listedValue{Value: v, hasText: true, once: s.o.Once}
+		if isSecret(v) || !s.mayKeep(v) {
+			listed.Text, listed.hasText = "", false
+		}
+		values = append(values, listed)
+	}
+	for path, v := range expelled {
+		values = append(values, listedValue{Path: path, Version: v, expelled: true, once: s.o.Once})
+	}
+	if err := s.emptied.commit(sortListed(values)); err != nil {
 		s.o.Log.Warn("cannot record the last items of the template's lists: an empty list may lose them at the next start",
 			"template", s.o.From, "error", err)
 	}
@@ -225,7 +257,7 @@ func (u *Used) safeItems() []Value {
 	return slices.Collect(maps.Values(items))
 }
 
-// keptItems has the items that empty lists keep. Of a secret or an expelled one it has only the version. It is safe for concurrent use.
+// keptItems has the items that empty lists keep. Of a secret, or one that must not stay, it has only the version. It is safe for concurrent use.
 type keptItems struct {
 	file string // empty: they are forgotten with the Source
 
@@ -253,20 +285,8 @@ func (e *keptItems) all() []listedValue {
 }
 
 // commit replaces the items, and saves them.
-func (e *keptItems) commit(items []Value, expelled map[string]record.Version) (err error) {
+func (e *keptItems) commit(values []listedValue) (err error) {
 	before := e.all()
-	values := make([]listedValue, 0, len(items)+len(expelled))
-	for _, v := range items {
-		listed := listedValue{Value: v, hasText: true}
-		if isSecret(v) {
-			listed.Text, listed.hasText = "", false
-		}
-		values = append(values, listed)
-	}
-	for path, v := range expelled {
-		values = append(values, listedValue{Path: path, Version: v, expelled: true})
-	}
-	sortListed(values)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.file != "" && (e.unsaved || !slices.Equal(values, before)) {

@@ -42,6 +42,16 @@ func newBalancer(t *testing.T) *balancer {
 	return b
 }
 
+// runOnce gives the Source the options of a single render.
+func (b *balancer) runOnce() { b.o.Once, b.o.Memory, b.o.Keep = true, "", nil }
+
+func (b *balancer) hasFile(text string) {
+	b.t.Helper()
+	if err := os.WriteFile(b.o.Path, []byte(text), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
 // expire removes a value as the store does: its history has no text.
 func (b *balancer) expire(path string) {
 	delete(b.past, pathVersion{path, b.now[path].Version})
@@ -73,7 +83,7 @@ func TestEmptySafeListKeepsItsLastItemsWhileOthersFollow(t *testing.T) {
 	for _, once := range []bool{false, true} {
 		b := newBalancer(t)
 		if once {
-			b.o.Once, b.o.Memory, b.o.Keep = true, "", nil
+			b.runOnce()
 		}
 		b.lease("/api/1", "a1", 0)
 		b.write("/api/2", "a2")
@@ -99,6 +109,55 @@ func TestSafeListThatNeverHadAnItemIsEmpty(t *testing.T) {
 	s := newBalancer(t).want("web: w1 api:")
 	if got := s.EmptyLists(); !reflect.DeepEqual(got, []EmptyList{{Prefix: "/api/"}}) {
 		t.Errorf("the empty lists are %v", got)
+	}
+}
+
+func TestEmptySafeListKeepsAFileWithoutARecord(t *testing.T) {
+	const refusal = "no value at /api/, and no record of the last items: the file stays as it is until there is a value, or you remove it"
+	for _, once := range []bool{false, true} {
+		b := newBalancer(t)
+		if once {
+			b.runOnce()
+		}
+		b.hasFile("web: w1 api: a1")
+		b.want(refusal)
+		b.want(refusal)
+		b.hasFile("")
+		b.want("web: w1 api:")
+	}
+}
+
+func TestSingleRunKnowsThatAListOfItsFileNeverHadAnItem(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		b := newBalancer(t)
+		following := b.o
+		b.runOnce()
+		b.o.Strict = strict
+		b.want("web: w1 api:")
+		if saved := strings.Contains(b.saved(), `"text"`); saved == strict {
+			t.Errorf("strict is %t, and saved is %s", strict, b.saved())
+		}
+		b.hasFile("web: w1 api:")
+		b.lease("/web/2", "w2", 0)
+		b.want("web: w1 w2 api:")
+		b.o = following
+		b.want("web: w1 w2 api:")
+	}
+}
+
+// A template that follows saves only the items of its empty lists.
+func TestSingleRunKeepsTheFileOfATemplateThatFollowed(t *testing.T) {
+	b := newBalancer(t)
+	b.lease("/api/1", "a1", 0)
+	b.want("web: w1 api: a1")
+	b.hasFile("web: w1 api: a1")
+	b.expire("/api/1")
+	b.want("web: w1 api: a1")
+	b.lease("/api/2", "a2", 0)
+	b.expire("/web/1")
+	b.runOnce()
+	if _, err := NewSource(b.censorStore, b.o).Render(t.Context()); err == nil || !strings.Contains(err.Error(), "no value at /web/") {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }
 

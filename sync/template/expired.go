@@ -67,6 +67,8 @@ type listedValue struct {
 	until   time.Time // when a value of superseded expires; zero: never, or not known
 	// expelled says that keptItems has the version only to keep it out of the text.
 	expelled bool
+	// once says that keptItems has it from a run with Options.Once, which saves the items of all safe lists, not only of the empty ones.
+	once bool
 }
 
 // expiring has the values with a TTL in the safe lists of the last text. It is safe for concurrent use.
@@ -299,12 +301,13 @@ type savedValue struct {
 	Until time.Time `json:"until,omitzero"`
 
 	Expelled bool `json:"expelled,omitempty"`
+	Once     bool `json:"once,omitempty"`
 }
 
 func savedValueOf(v listedValue) savedValue {
 	return savedValue{
 		Path: v.Path, Version: v.Version.String(), Mode: v.Mode, Text: []byte(v.Text),
-		HasText: v.hasText, Safe: v.safe, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until, Expelled: v.expelled,
+		HasText: v.hasText, Safe: v.safe, Resumed: v.resumed, Lasts: !v.Expires, Until: v.until, Expelled: v.expelled, Once: v.once,
 	}
 }
 
@@ -342,7 +345,7 @@ func listedValuesOf(saved []savedValue) (values []listedValue) {
 		if err == nil && record.CheckPath(s.Path) == nil {
 			v := Value{Path: s.Path, Version: version, Mode: s.Mode, Text: string(s.Text), Expires: !s.Lasts}
 			values = append(values, listedValue{
-				Value: v, hasText: s.HasText, safe: s.Safe, resumed: s.Resumed, until: s.Until, expelled: s.Expelled,
+				Value: v, hasText: s.HasText, safe: s.Safe, resumed: s.Resumed, until: s.Until, expelled: s.Expelled, once: s.Once,
 			})
 		}
 	}

@@ -242,6 +242,9 @@ func (s *Source) render(ctx context.Context) (*rendering, error) {
 		next.paths = outermost(append(next.paths, next.tried.paths()...))
 	}
 	if next.err == nil {
+		next.err = s.checkRecorded(&next.Used)
+	}
+	if next.err == nil {
 		next.err = s.checkGranted(ctx, next)
 	}
 	if next.err == nil {
