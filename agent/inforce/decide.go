@@ -43,6 +43,9 @@ func Decide(p *acl.Policy, request *apiv1.ShowRequest, judge Judge) (*apiv1.Deci
 			return nil, err
 		}
 		d.FailedTests = failedTests(p)
+		if len(draft.Invitations()) > 0 {
+			d.Invited = p.GuestLines() + p.Implied()
+		}
 	}
 	for _, id := range p.File().Identities {
 		if p.Live(id.Key) {

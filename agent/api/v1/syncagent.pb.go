@@ -7959,7 +7959,9 @@ type Decisions struct {
 	// For the subject of the request.
 	Rules []*PolicyRule `protobuf:"bytes,2,rep,name=rules,proto3" json:"rules,omitempty"`
 	// Of the draft in the request, each with its line and the reason.
-	FailedTests   []string `protobuf:"bytes,3,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"`
+	FailedTests []string `protobuf:"bytes,3,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"`
+	// ShowResponse.guests and implied for the draft in the request, if it has an invitation. Empty up to 0.10.0.
+	Invited       string `protobuf:"bytes,4,opt,name=invited,proto3" json:"invited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8013,6 +8015,13 @@ func (x *Decisions) GetFailedTests() []string {
 		return x.FailedTests
 	}
 	return nil
+}
+
+func (x *Decisions) GetInvited() string {
+	if x != nil {
+		return x.Invited
+	}
+	return ""
 }
 
 type LiveIdentity struct {
@@ -18160,13 +18169,14 @@ const file_agent_api_v1_syncagent_proto_rawDesc = "" +
 	"\x06others\x18\a \x03(\fR\x06others\x12\x1c\n" +
 	"\tuntrusted\x18\b \x03(\fR\tuntrusted\x125\n" +
 	"\tdecisions\x18\t \x01(\v2\x17.syncagent.v1.DecisionsR\tdecisions\x12)\n" +
-	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\x9a\x01\n" +
+	"\x05trust\x18\x0f \x01(\v2\x13.syncagent.v1.TrustR\x05trust\"\xb4\x01\n" +
 	"\tDecisions\x12:\n" +
 	"\n" +
 	"identities\x18\x01 \x03(\v2\x1a.syncagent.v1.LiveIdentityR\n" +
 	"identities\x12.\n" +
 	"\x05rules\x18\x02 \x03(\v2\x18.syncagent.v1.PolicyRuleR\x05rules\x12!\n" +
-	"\ffailed_tests\x18\x03 \x03(\tR\vfailedTests\"k\n" +
+	"\ffailed_tests\x18\x03 \x03(\tR\vfailedTests\x12\x18\n" +
+	"\ainvited\x18\x04 \x01(\tR\ainvited\"k\n" +
 	"\fLiveIdentity\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

@@ -166,7 +166,7 @@ func showChange(ctx context.Context, env *cli.Env, id string) error {
 	case p.after == nil || (p.before == nil && p.after.Serial > 1):
 		out.remark(partPolicy, "gone", "this agent no longer has both policies")
 	default:
-		differences, err := policyedit.Between(ctx, p.before, p.after)
+		differences, err := policyedit.Between(ctx, env, p.before, p.after)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"syncagent/acl"
 	"syncagent/agent/api"
+	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/policy"
 	"syncagent/agent/services"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -14,13 +15,37 @@ import (
 )
 
 // Between returns the lines and rights that differ between two signed texts. The first may be nil.
-func Between(ctx context.Context, before, after *acl.Signed) ([]Difference, error) {
+func Between(ctx context.Context, env *cli.Env, before, after *acl.Signed) ([]Difference, error) {
+	rightsAfter, err := rightsOf(ctx, env, after)
+	if err != nil {
+		return nil, err
+	}
 	was, rightsBefore := &acl.File{}, (*acl.Policy)(nil)
 	if before != nil {
-		was, rightsBefore = before.File, acl.CompileFile(before.Network, before.File)
+		was = before.File
+		rightsBefore, err = rightsOf(ctx, env, before)
+		if err != nil {
+			return nil, err
+		}
 	}
-	rights, err := acl.Diff(ctx, rightsBefore, acl.CompileFile(after.Network, after.File))
+	rights, err := acl.Diff(ctx, rightsBefore, rightsAfter)
 	return differencesOf(acl.Changes(was, after.File), rights), err
+}
+
+// rightsOf returns the policy of a text, with the hosts that its invitations admit. Only the agent knows those.
+func rightsOf(ctx context.Context, env *cli.Env, s *acl.Signed) (*acl.Policy, error) {
+	if len(s.File.Invitations()) == 0 {
+		return acl.CompileFile(s.Network, s.File), nil
+	}
+	answer, err := env.ShowPolicy(ctx, &apiv1.ShowRequest{Draft: s.Text})
+	if err != nil {
+		return nil, err
+	}
+	all, err := acl.ParseWithGuests(s.Text, answer.GetDecisions().GetInvited())
+	if err != nil {
+		return nil, err
+	}
+	return acl.CompileFile(s.Network, all), nil
 }
 
 // NewUndoPlan is NewPlan for the policy in force without a change. That policy must have the given hash.
