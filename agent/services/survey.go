@@ -106,7 +106,12 @@ func (c *Content) addTemplate(ctx context.Context, env *Env, d *Definition) {
 		return
 	}
 	source := d.source(d.store(env))
-	if _, err := source.Render(ctx); err != nil {
+	_, err := source.Render(ctx)
+	if err != nil && api.CodeOf(err) != api.CodeInternal { // the agent has refused this caller or cannot answer, which says nothing of the hosts
+		c.Unknown = api.ErrorOf(err).Message
+		return
+	}
+	if err != nil {
 		c.Problem, c.Unknown = oneLine(err), "it has no text on this host"
 		_, c.Missing = errors.AsType[*template.MissingError](err)
 		return
