@@ -29,7 +29,7 @@ type Value struct {
 	Content io.Reader // to be read before the next value comes
 	Link    string    // set: the content is that of an earlier value with this name
 	LeftOut error     // set: why this cannot be a value; there is no content
-	Remark  string    // set: what this is, if it holds nothing that anybody misses; there is no content
+	Remark  Remark    // set: it holds nothing that anybody misses; there is no content
 	Warning string    // set: why the content may not be what was meant
 	Expires time.Time // zero: never
 
@@ -204,3 +204,9 @@ func at(place string, err error) *api.Error {
 	}
 	return bad
 }
+
+// Remark says what an import leaves out without an error. Its words follow a number.
+type Remark struct{ One, Many string }
+
+// IsSet reports whether there is a remark.
+func (r Remark) IsSet() bool { return r != Remark{} }

@@ -35,7 +35,7 @@ func ParseExpiry(text string) (time.Time, error) {
 }
 
 // Expired is the Value.Remark of a value whose expiry has passed.
-const Expired = "values that have expired"
+var Expired = Remark{One: "value that has expired", Many: "values that have expired"}
 
 // setExpiry gives v the expiry that an export has recorded, unless that is empty.
 func (v *Value) setExpiry(text string) {

@@ -72,7 +72,7 @@ func (l ExpiryLists) apply(v *Value) {
 	}
 	own := v.Expires
 	v.Expires = time.Time{}
-	v.Remark = ""
+	v.Remark = Remark{}
 	v.setExpiry(line.Expires)
 	v.OnlyListed = !v.Expires.IsZero() && !v.Expires.Equal(own)
 	if v.Remark != Expired {
@@ -84,7 +84,7 @@ func (l ExpiryLists) apply(v *Value) {
 		v.LeftOut = line.checkUnedited(v.Content)
 	}
 	if v.LeftOut != nil {
-		v.Remark = ""
+		v.Remark = Remark{}
 	}
 }
 

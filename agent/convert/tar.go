@@ -162,7 +162,8 @@ func member(t *tar.Reader, h *tar.Header) *Value {
 	v.Encrypted = string(head) == gitCryptMagic
 	if strings.HasPrefix(path.Base(v.Name), "._") {
 		if magic, _ := content.Peek(4); string(magic) == "\x00\x05\x16\x07" {
-			v.Remark = "files ._NAME, in which tar on a Mac keeps attributes of files"
+			const kind = " ._NAME, in which tar on a Mac keeps attributes of files"
+			v.Remark = Remark{One: "file" + kind, Many: "files" + kind}
 		}
 	}
 	return v

@@ -72,7 +72,7 @@ func (i *Importer) gapsIn(ctx context.Context, in Input) (count int64, err error
 	err = read(func(v *convert.Value) error {
 		name := strings.TrimPrefix(v.Name, "/")
 		path := record.Join(i.prefix, name)
-		leftOut := v.Remark != "" || v.IsPlace() || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
+		leftOut := v.Remark.IsSet() || v.IsPlace() || filter.LeftOut(name) != "" || strings.Contains("/"+name, "/.syncagent") || checkWritable(path) != nil
 		inScope := len(within.only) == 0 || record.AnyCovers(within.only, path)
 		if leftOut || i.leavesOutCopy(ctx, v) || !inScope || seen[hashOf(path)] {
 			return nil

@@ -18,6 +18,7 @@ import (
 	"syncagent/internal/record"
 	"syncagent/internal/sys/git"
 	"syncagent/internal/sys/ioerr"
+	"syncagent/internal/text/printable"
 	"syncagent/internal/unary"
 )
 
@@ -57,17 +58,17 @@ type Importer struct {
 	source  string // the name of the input
 	dir     string // whose files are taken; empty: the input is a stream, or one file
 
-	waits   map[string]incoming // small values that were not compared yet, by path: of two for one path the later counts
-	bytes   int                 // of their content
-	ahead   map[string]incoming // like waits, while the modes are checked in advance; else nil
-	pending *largePut           // a large file that differs, and is written before the next change; may be nil
-	census  census              // only with --delete
-	empty   bool                // the input had no values so far
-	tools   map[string]bool     // whether the store has something below a name as tools give it to their own files
-	skipped []string            // paths that were left out; --delete keeps everything at and below them
-	links   int                 // of them, symbolic links
-	unseen  map[string]error    // by name, what may hide selected files, and why; only with --delete
-	remarks map[string]remarked // what was left out because nobody misses it
+	waits   map[string]incoming         // small values that were not compared yet, by path: of two for one path the later counts
+	bytes   int                         // of their content
+	ahead   map[string]incoming         // like waits, while the modes are checked in advance; else nil
+	pending *largePut                   // a large file that differs, and is written before the next change; may be nil
+	census  census                      // only with --delete
+	empty   bool                        // the input had no values so far
+	tools   map[string]bool             // whether the store has something below a name as tools give it to their own files
+	skipped []string                    // paths that were left out; --delete keeps everything at and below them
+	links   int                         // of them, symbolic links
+	unseen  map[string]error            // by name, what may hide selected files, and why; only with --delete
+	remarks map[convert.Remark]remarked // what was left out because nobody misses it
 
 	unlike unlikeCommit // of skipped
 
@@ -111,7 +112,7 @@ func New(s Session, prefix string, o Options, source string) (*Importer, error) 
 	o.Git = cmp.Or(o.Git, &git.Checkouts{})
 	i := &Importer{
 		Options: o, Session: s, Selection: selection, includes: includes, previews: o.DryRun, own: batch.OwnOfImport(prefix, o.Include), source: source,
-		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[string]remarked{},
+		waits: map[string]incoming{}, empty: true, tools: map[string]bool{}, remarks: map[convert.Remark]remarked{},
 		census: census{prefix: prefix, stored: map[[16]byte]bool{}}, kubelet: kubelet, plannedLarge: map[string]bool{},
 		unseen: map[string]error{}, modes: batch.Modes{ModeFlags: o.ModeFlags, AsksAll: o.DryRun}, largeKeys: map[string]bool{},
 	}
@@ -253,10 +254,10 @@ func (i *Importer) take(ctx context.Context, v *convert.Value) error {
 
 // selects reports whether a value is to be imported. Like a mirror, an import leaves out the files of version control, tools and
 // mirrors. The remark says what such a file is, if the user should know.
-func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark string) {
+func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool, remark convert.Remark) {
 	name := strings.TrimPrefix(v.Name, "/")
 	if i.own.Skips("/"+name) || !i.filter.Takes(name) || strings.Contains("/"+name, "/.syncagent") {
-		return false, ""
+		return false, convert.Remark{}
 	}
 	if i.leavesOutCopy(ctx, v) {
 		return false, kubeletRemark
@@ -264,9 +265,9 @@ func (i *Importer) selects(ctx context.Context, v *convert.Value) (selected bool
 	tool := filter.LeftOut(name)
 	mac := i.stream && strings.HasPrefix(filepath.Base(tool), "._") // an archive shows by the content which of them are a Mac's
 	if v.File != 0 && !mac && tool != "" && !i.filter.Names(name) && !i.has(ctx, tool) {
-		return false, "files of version control and temporary files of tools, which --include would take"
+		return false, toolRemark
 	}
-	return v.Remark == "", v.Remark
+	return !v.Remark.IsSet(), v.Remark
 }
 
 // has reports whether the store has something at or below a name. If it cannot tell, it reports false, and --delete keeps what is there.
@@ -341,13 +342,28 @@ func (i *Importer) whyLeftOut() string {
 	return hint + i.gitHints()
 }
 
+const ofKubelet = "of the kubelet's copies in a Kubernetes volume, which --include would take"
+
+// What an import leaves out, besides the remarks of package convert.
+var (
+	kubeletRemark = convert.Remark{One: ofKubelet, Many: ofKubelet}
+	toolRemark    = convert.Remark{
+		One:  "file of version control or temporary file of a tool, which --include would take",
+		Many: "files of version control and temporary files of tools, which --include would take",
+	}
+	registeredRemark = convert.Remark{
+		One:  "file at the path of a registration, which only its host writes",
+		Many: "files at the paths of registrations, which only their hosts write",
+	}
+)
+
 // remarked counts the files that were left out for one reason.
 type remarked struct {
 	first string
 	count int
 }
 
-func (i *Importer) addRemark(remark, name string) {
+func (i *Importer) addRemark(remark convert.Remark, name string) {
 	r := i.remarks[remark]
 	i.remarks[remark] = remarked{first: cmp.Or(r.first, name), count: r.count + 1}
 }
@@ -356,7 +372,7 @@ func (i *Importer) addRemark(remark, name string) {
 func (i *Importer) noteRemarks() {
 	i.own.Note(i.User)
 	for remark, r := range i.remarks {
-		i.User.Note("left out %d %s, first %s", r.count, remark, r.first)
+		i.User.Note("left out %s, first %s", printable.Plural(r.count, remark.One, remark.Many), r.first)
 	}
 }
 

@@ -34,8 +34,6 @@ const (
 	kubeletDated = "..[0-9][0-9][0-9][0-9]_[0-9][0-9]_[0-9][0-9]*"
 )
 
-const kubeletRemark = "of the kubelet's copies in a Kubernetes volume, which --include would take"
-
 func isKubeletDated(dir string) bool {
 	dated, _ := path.Match(kubeletDated, path.Base(dir)) // the pattern is valid
 	return dated
@@ -193,7 +191,7 @@ func (i *Importer) storedIn(ctx context.Context, dir string) map[string]bool {
 }
 
 // passOver deals with a value that is not selected. The remark is that of selects.
-func (i *Importer) passOver(v *convert.Value, remark string) error {
+func (i *Importer) passOver(v *convert.Value, remark convert.Remark) error {
 	k := &i.kubelet
 	e := kubeletEntryOf(v.Name)
 	var p postponed
@@ -209,7 +207,7 @@ func (i *Importer) passOver(v *convert.Value, remark string) error {
 		p.Value = *v
 		p.Content = nil
 		k.later = append(k.later, p)
-	case remark != "":
+	case remark.IsSet():
 		i.addRemark(remark, v.Name)
 	}
 	return nil

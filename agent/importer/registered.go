@@ -24,7 +24,7 @@ func (i *Importer) withoutRegistered(ctx context.Context, paths []string, have m
 		registered = append(registered, ended...)
 	}
 	for _, path := range registered {
-		i.addRemark("files at the paths of registrations, which only their hosts write", path)
+		i.addRemark(registeredRemark, path)
 	}
 	i.skipped = append(i.skipped, registered...)
 	return slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(registered, path) }), nil

@@ -306,7 +306,7 @@ func describeStopped(paths []string) string {
 	if len(paths) == 1 {
 		return paths[0] + " is stopped"
 	}
-	return fmt.Sprintf("%s and %d more values are stopped", paths[0], len(paths)-1)
+	return fmt.Sprintf("%s and %s are stopped", paths[0], api.Counted(len(paths)-1, "more value"))
 }
 
 // Filled returns mirror.Snapshot.Filled. Nobody has to wait for the files of a paused mirror.

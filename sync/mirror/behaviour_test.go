@@ -225,7 +225,7 @@ func TestFileThatItsGroupCannotReadIsNoted(t *testing.T) {
 	b.src.write(put("/p/cert.pem", "1"), putMode("/p/privkey.pem", "1", 0o600))
 	m := b.run()
 	notes := func() string { return strings.Join(m.Status().Notes, "; ") }
-	eventually(t, "the key is named", func() bool { return strings.Contains(notes(), "cannot read 1 files, first privkey.pem") })
+	eventually(t, "the key is named", func() bool { return strings.Contains(notes(), "cannot read 1 file, first privkey.pem") })
 	b.src.write(putMode("/p/privkey.pem", "2", 0o640))
 	eventually(t, "the note goes", func() bool { return notes() == "" })
 }

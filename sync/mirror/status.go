@@ -14,6 +14,7 @@ import (
 	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
+	"syncagent/internal/text/printable"
 	"syncagent/sync/mirror/internal/journal"
 	"syncagent/sync/mirror/internal/layout"
 	"syncagent/sync/mirror/internal/step"
@@ -33,7 +34,8 @@ func (s *session) result() error {
 		err = fmt.Errorf("%w, which are all files of the mirror", err)
 	}
 	if left := s.j.Left(maps.Keys(found.failing)); len(left) > 0 {
-		err = errors.Join(err, fmt.Errorf("mirror %s: after a rollback %d files are not back, first %s", s.o.Dir, len(left), s.desired.Absolute(left[0])))
+		err = errors.Join(err, fmt.Errorf("mirror %s: after a rollback %s not back, first %s",
+			s.o.Dir, printable.Plural(len(left), "file is", "files are"), s.desired.Absolute(left[0])))
 	}
 	for _, left := range []struct {
 		kind    error
@@ -316,8 +318,8 @@ func (s *session) notes() (notes []string) {
 	now := s.stepper.Standing()
 	if n := len(s.special); n > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(s.special)))
-		notes = append(notes, fmt.Sprintf("%d symbolic links or devices are not published, first %s: publish the files that they lead to, "+
-			"or exclude them", n, first))
+		notes = append(notes, fmt.Sprintf("%s not published, first %s: publish the files that they lead to, or exclude them",
+			printable.Plural(n, "symbolic link or device is", "symbolic links or devices are"), first))
 	}
 	if len(found.linked) > 0 {
 		notes = append(notes, fmt.Sprintf("a link or a device in place of a file is not published: %s; other hosts keep the old content, "+
@@ -336,33 +338,34 @@ func (s *session) notes() (notes []string) {
 	}
 	paths, retried := s.stepper.RefusedWithTTL(), s.j.Summary().Refused.Retry
 	if len(paths) > 0 && !retried {
-		notes = append(notes, fmt.Sprintf("%d values with a TTL are in the refused change, first %s: renewals do not try it again; "+
-			"delete such a value, and its next put does", len(paths), paths[0]))
+		notes = append(notes, fmt.Sprintf("%s in the refused change, first %s: renewals do not try it again; "+
+			"delete such a value, and its next put does", printable.Plural(len(paths), "value with a TTL is", "values with a TTL are"), paths[0]))
 	}
 	if stopped := s.gate.StoppedAside(); len(stopped) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(stopped)))
-		notes = append(notes, fmt.Sprintf("%d later values are stopped, too, first %s: %s", len(stopped), first, stopped[first]))
+		notes = append(notes, fmt.Sprintf("%s stopped, too, first %s: %s",
+			printable.Plural(len(stopped), "later value is", "later values are"), first, stopped[first]))
 	}
 	if s.unwatched != "" {
 		notes = append(notes, "changes in some directories are found once a minute only: "+s.unwatched)
 	}
 	if n := len(found.lostAttributes); n > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(found.lostAttributes)))
-		notes = append(notes, fmt.Sprintf("%d files have lost extended attributes, such as an ACL, with a change, first %s: %s: set them again",
-			n, first, found.lostAttributes[first]))
+		notes = append(notes, fmt.Sprintf("%s lost extended attributes, such as an ACL, with a change, first %s: %s: set them again",
+			printable.Plural(n, "file has", "files have"), first, found.lostAttributes[first]))
 	}
 	if n := len(found.lostOwners); n > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(found.lostOwners)))
-		notes = append(notes, fmt.Sprintf("%d files do not keep their owner, first %s: %s; the settings owner and group choose one",
-			n, first, found.lostOwners[first]))
+		notes = append(notes, fmt.Sprintf("%s, first %s: %s; the settings owner and group choose one",
+			printable.Plural(n, "file does not keep its owner", "files do not keep their owner"), first, found.lostOwners[first]))
 	}
 	if len(found.loose) > 0 {
 		notes = append(notes, "the file system does not keep the modes of files: mirror nothing private to it")
 	}
 	if o := s.o; o.Group != "" && o.Group != o.Owner && o.fileMode()&0o040 != 0 && len(s.desired.NoGroup) > 0 {
-		notes = append(notes, fmt.Sprintf("the group %s cannot read %d files, first %s, because file_mode never widens a stored mode: "+
+		notes = append(notes, fmt.Sprintf("the group %s cannot read %s, first %s, because file_mode never widens a stored mode: "+
 			"always write them with mode 0640, or render them by a template that has file_mode",
-			o.Group, len(s.desired.NoGroup), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
+			o.Group, printable.Plural(len(s.desired.NoGroup), "file", "files"), slices.Min(slices.Collect(maps.Keys(s.desired.NoGroup)))))
 	}
 	notes = append(notes, s.limitedNotes()...)
 	if err := s.owner.lookUpError(); err != nil {

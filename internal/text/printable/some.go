@@ -26,3 +26,11 @@ func Listed(what string, lines []string) string {
 	}
 	return what + ":\n  " + strings.Join(lines, "\n  ")
 }
+
+// Plural returns a number with the words that agree with it: "1 entry is" or "2 entries are".
+func Plural[N int | int64 | uint64](n N, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}

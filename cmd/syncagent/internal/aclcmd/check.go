@@ -6,8 +6,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"syncagent/acl"
+	"syncagent/agent/api"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/policyedit"
+	"syncagent/internal/text/printable"
 )
 
 // Check returns the command `syncagent acl check`.
@@ -37,7 +39,8 @@ func runCheck(ctx context.Context, env *cli.Env, args []string) error {
 	env.Show(map[string]any{
 		"ok": true, "serial": file.Serial, "identities": len(file.Identities), "rules": len(file.Rules), "tests": tests, "warnings": len(warnings),
 	}, func() {
-		env.Passed("%s: ok, %d identities, %d rules, %d tests", name, len(file.Identities), len(file.Rules), tests)
+		env.Passed("%s: ok, %s, %s, %s", name,
+			printable.Plural(len(file.Identities), "identity", "identities"), api.Counted(len(file.Rules), "rule"), api.Counted(tests, "test"))
 	})
 	return nil
 }

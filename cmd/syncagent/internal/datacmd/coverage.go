@@ -26,7 +26,7 @@ func coveredBy(prefixes []string) string {
 	case len(prefixes) == 0:
 		return "no prefix"
 	case len(prefixes) > prefixesNamed:
-		return fmt.Sprintf("only %s and %d more prefixes", strings.Join(prefixes[:prefixesNamed], ", "), len(prefixes)-prefixesNamed)
+		return fmt.Sprintf("only %s and %s", strings.Join(prefixes[:prefixesNamed], ", "), api.Counted(len(prefixes)-prefixesNamed, "more prefix"))
 	}
 	return "only " + strings.Join(prefixes, ", ")
 }

@@ -23,6 +23,7 @@ import (
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/cmd/syncagent/internal/userfile"
 	"syncagent/internal/record"
+	"syncagent/internal/text/printable"
 	"syncagent/internal/text/shell"
 )
 
@@ -187,8 +188,8 @@ func checkBackup(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreB
 		cli.Table(env.Stdout, nil, [][]string{
 			{"made", h.Time.Format(time.RFC3339) + " by " + h.Name + " " + h.PeerID},
 			{"network", h.Network},
-			{"holds", fmt.Sprintf("%d entries; %d with their history, in %d blocks", h.Entries, entries, blocks)},
-			{"lacks", fmt.Sprintf("%d entries that the agent lacked itself", lacking)},
+			{"holds", fmt.Sprintf("%s; %d with their history, in %s", printable.Plural(h.Entries, "entry", "entries"), entries, api.Counted(blocks, "block"))},
+			{"lacks", printable.Plural(lacking, "entry", "entries") + " that the agent lacked itself"},
 			{"view digest", h.ViewDigest},
 			{"token", h.Token},
 		})
@@ -246,7 +247,8 @@ func fillFrom(ctx context.Context, env *cli.Env, b *backup.Backup, o restoreBack
 	env.Show(map[string]any{
 		"blocks": got.Blocks, "entries": got.Stats.Entries, "view_digest": fmt.Sprintf("%x", got.Stats.ViewDigest), "left_out": omittedJSON(b.Omitted()),
 	}, func() {
-		env.Note("%d entries restored; next: %s", got.Stats.Entries, systemd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
+		env.Note("%s restored; next: %s",
+			printable.Plural(got.Stats.Entries, "entry", "entries"), systemd.StartCommand(cfg.File, " --config "+shell.Quote(cfg.File)))
 	})
 	return incomplete
 }

@@ -2,12 +2,12 @@ package mirrorcmd
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/text/printable"
 	"syncagent/internal/unary"
 )
 
@@ -54,8 +54,5 @@ func runReset(ctx context.Context, env *cli.Env, args []string, o resetOptions) 
 
 // countedFiles returns "1 file is written" or "3 files are written".
 func countedFiles(n int64, verb string) string {
-	if n == 1 {
-		return "1 file is " + verb
-	}
-	return fmt.Sprintf("%d files are %s", n, verb)
+	return printable.Plural(n, "file is ", "files are ") + verb
 }

@@ -44,7 +44,7 @@ func Diff(ctx context.Context, env *cli.Env, args []string) error {
 	for _, l := range diff.Losses.Reads {
 		env.Show(map[string]any{"type": "readers", "subjects": l.Who, "path": l.Prefix, "paths": l.Paths, "unseen": l.Unseen}, func() {}) // people get warnings
 	}
-	env.Note("%d paths would change here, %d of them would lose their value", len(diff.Paths), lost)
+	env.Note("%s would change here, %d of them would lose their value", api.Counted(len(diff.Paths), "path"), lost)
 	Show(env, diff.Warnings...)
 	return nil
 }

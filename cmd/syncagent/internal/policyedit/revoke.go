@@ -205,11 +205,11 @@ func listWritten(ctx context.Context, env *cli.Env, who, since string) error {
 	}
 	switch {
 	case !policy.Revokes(now.All, key):
-		env.Note("%d versions by %s; nothing is revoked yet", len(written), key)
+		env.Note("%s by %s; nothing is revoked yet", api.Counted(len(written), "version"), key)
 	case len(written) > 0 && policy.CountKept(now, key, written) == len(written):
-		env.Note("%d versions by %s, which is revoked already: the policy keeps all of these", len(written), key)
+		env.Note("%s by %s, which is revoked already: the policy keeps all of these", api.Counted(len(written), "version"), key)
 	default:
-		env.Note("%d versions by %s, which is revoked already: all but the kept ones are void, whatever the list calls them", len(written), key)
+		env.Note("%s by %s, which is revoked already: all but the kept ones are void, whatever the list calls them", api.Counted(len(written), "version"), key)
 		if !now.File.Kept(key) {
 			env.Hint("`syncagent acl revoke %s --keep FILE` brings back the versions in FILE", shell.Quote(key.String()))
 		}

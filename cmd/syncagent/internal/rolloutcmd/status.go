@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/agent/rollout"
 	"syncagent/cmd/syncagent/internal/cli"
@@ -52,7 +53,7 @@ func printRollout(env *cli.Env, s *rollout.Status, hosts []string) {
 		fmt.Fprintf(env.Stdout, "%s, %s by %s\n", outcome(s), seen, s.Host)
 		return
 	}
-	fmt.Fprintf(env.Stdout, "changes  %d paths below %s\nsteps    %s; %d of %d begun\nhosts    %s\n", len(s.Changes), s.Prefix,
+	fmt.Fprintf(env.Stdout, "changes  %s below %s\nsteps    %s; %d of %d begun\nhosts    %s\n", api.Counted(len(s.Changes), "path"), s.Prefix,
 		strings.Join(s.Steps, ", "), s.Begun, len(s.Steps), cli.OrDash(strings.Join(hosts, ", ")))
 	if s.Driven() {
 		fmt.Fprintf(env.Stdout, "driver   %s\n", s.Host)

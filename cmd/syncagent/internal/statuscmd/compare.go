@@ -12,6 +12,7 @@ import (
 	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/text/printable"
 	"syncagent/internal/unary"
 )
 
@@ -70,7 +71,7 @@ func differences(s *apiv1.StatusResponse, p *apiv1.Peer, r *apiv1.CompareRespons
 	paused, lag, missing, pending, skew := s.GetPaused(), p.GetLagBlocks(), s.GetMissingEntries(), s.GetPending(), p.GetClockSkewMs()/1000
 	add(paused, "away", "connections are paused here, so its data is unknown")
 	add(!paused && !known, "away", "it cannot be reached, so its data is unknown")
-	add(!paused && known && !sameBlocks && lag > 0, "behind", "it has %d blocks that this agent lacks", lag)
+	add(!paused && known && !sameBlocks && lag > 0, "behind", "it has %s that this agent lacks", api.Counted(lag, "block"))
 	add(!paused && known && !sameBlocks && lag == 0, "ahead", "it lacks blocks that this agent has, or has not reported yet")
 	switch here, there := s.GetPolicySerial(), p.GetPolicySerial(); {
 	case !p.GetConnected():
@@ -80,8 +81,8 @@ func differences(s *apiv1.StatusResponse, p *apiv1.Peer, r *apiv1.CompareRespons
 	default:
 		add(!samePolicy, "policy", "its policy has serial %d, the one here %d", there, here)
 	}
-	add(missing > 0, "missing", "%d entries that this agent may read have not arrived", missing)
-	add(pending > 0, "pending", "%d blocks here wait for earlier blocks", pending)
+	add(missing > 0, "missing", "%s not arrived", printable.Plural(missing, "entry that this agent may read has", "entries that this agent may read have"))
+	add(pending > 0, "pending", "%s for earlier blocks", printable.Plural(pending, "block here waits", "blocks here wait"))
 	add(math.Abs(skew) > 300, "clock", "its clock differs by %.0f s from this host's: new writes of the host that is ahead may not be visible yet", skew)
 	return reasons
 }
@@ -106,16 +107,16 @@ func showDiff(env *cli.Env, s *apiv1.StatusResponse, p *apiv1.Peer, reasons []di
 		case r.GetMore():
 			env.Note("more than %d other paths differ; the comparison stopped counting there", more)
 		case more > 0:
-			env.Note("%d more paths differ", more)
+			env.Note("%s", printable.Plural(more, "more path differs", "more paths differ"))
 		}
 		if equal {
-			env.Passed("%s has the same blocks and policy, and shows the same at %d paths", name, r.GetHere())
+			env.Passed("%s has the same blocks and policy, and shows the same at %s", name, api.Counted(r.GetHere(), "path"))
 		}
 		if n := r.GetWithheld(); n > 0 {
 			env.Note("%s may not read %d of the entries here", name, n)
 		}
 		if n := s.GetWithheldEntries(); n > 0 {
-			env.Note("this agent may not read %d entries that %s may have", n, name)
+			env.Note("this agent may not read %s that %s may have", printable.Plural(n, "entry", "entries"), name)
 		}
 	})
 	hint := "syncagent hosts --connections shows the state of the connection"

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"syncagent/agent/api"
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
 	"syncagent/internal/unary"
@@ -98,7 +99,7 @@ func peerState(p *apiv1.Peer, terminal bool) string {
 	case p.GetEqual():
 		return "equal"
 	case p.GetLagBlocks() > 0:
-		return fmt.Sprintf("%d blocks behind", p.GetLagBlocks())
+		return api.Counted(p.GetLagBlocks(), "block") + " behind"
 	}
 	return "connected"
 }

@@ -133,7 +133,7 @@ func storeRows(env *cli.Env, s *apiv1.StatusResponse, internals bool) (rows [][]
 	add("entries", "%s", entriesLine(s))
 	if internals {
 		add("view", "%s", s.GetViewDigest())
-		add("blocks", "%d, %d heads, digest %s", s.GetBlocks(), s.GetHeads(), s.GetBlockDigest())
+		add("blocks", "%d, %s, digest %s", s.GetBlocks(), api.Counted(s.GetHeads(), "head"), s.GetBlockDigest())
 	}
 	add("disk", "%s free", api.ByteCount(s.GetDiskFree()))
 	if s.GetDiskUsed() > 0 {
@@ -164,7 +164,8 @@ func fileRows(env *cli.Env, s *apiv1.StatusResponse, names bool) (rows [][]strin
 		case names && m.GetName() != m.GetPrefix() && m.GetName() != m.GetDir():
 			name = m.GetName() + ": " + name
 		}
-		line := fmt.Sprintf("%s: %s, %d files, %d pending  %s", name, env.Stdout.Paint(mirrorColour(m), m.GetState()), m.GetFiles(), m.GetPending(), m.GetLastError())
+		line := fmt.Sprintf("%s: %s, %s, %d pending  %s",
+			name, env.Stdout.Paint(mirrorColour(m), m.GetState()), api.Counted(m.GetFiles(), "file"), m.GetPending(), m.GetLastError())
 		rows = append(rows, []string{kind, strings.TrimSpace(line)})
 		notes := m.GetNotes()
 		if m.GetReplaced() != "" {
@@ -234,7 +235,7 @@ func visible(line string) string {
 }
 
 func indexLine(x *apiv1.Index) string {
-	line := fmt.Sprintf("%s: %d entries, %d values", x.GetName(), x.GetEntries(), x.GetValues())
+	line := fmt.Sprintf("%s: %s, %s", x.GetName(), printable.Plural(x.GetEntries(), "entry", "entries"), api.Counted(x.GetValues(), "value"))
 	if x.GetLeftOut() > 0 {
 		line += fmt.Sprintf(", %d left out: no JSON", x.GetLeftOut())
 	}
@@ -278,7 +279,7 @@ func triggerLine(t *apiv1.Trigger) string {
 	if t.LastExit == nil {
 		line += "has not run"
 	} else {
-		line += fmt.Sprintf("%d runs, last exit %d", t.GetRuns(), t.GetLastExit())
+		line += fmt.Sprintf("%s, last exit %d", api.Counted(t.GetRuns(), "run"), t.GetLastExit())
 	}
 	if t.GetPending() {
 		line += ", pending"

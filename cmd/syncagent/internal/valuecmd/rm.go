@@ -208,7 +208,7 @@ func removeTree(ctx context.Context, env *cli.Env, w *writer.Writer, prefix stri
 			return err
 		})
 	}
-	if err := env.Confirm(o.yes, fmt.Sprintf("delete %d paths at and below %s", paths.Count, prefix)); err != nil {
+	if err := env.Confirm(o.yes, fmt.Sprintf("delete %s at and below %s", api.Counted(paths.Count, "path"), prefix)); err != nil {
 		return err
 	}
 	return removeAll(ctx, env, w, &paths)
@@ -249,7 +249,7 @@ func removeAll(ctx context.Context, env *cli.Env, w *writer.Writer, paths *batch
 	}
 	defer bar.End()
 	w.OnWrite = func(r *apiv1.WriteResponse) {
-		printWrite(env, r, fmt.Sprintf("%d of %d paths deleted", w.Written, paths.Count))
+		printWrite(env, r, fmt.Sprintf("%d of %s deleted", w.Written, api.Counted(paths.Count, "path")))
 		bar.Set(w.Written, paths.Count)
 	}
 	remove := func(path string) error { return w.Add(ctx, path, 0, batch.DeleteOp(path)) }

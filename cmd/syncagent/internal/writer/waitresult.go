@@ -2,12 +2,12 @@ package writer
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/cmd/syncagent/internal/cli"
+	"syncagent/internal/text/printable"
 )
 
 // result is what a successful wait has seen of each host, by its peer ID.
@@ -85,12 +85,7 @@ func (res *result) text(stage apiv1.Stage) string {
 	return hostsHave(reached) + " applied the change"
 }
 
-func hostsHave(n int) string {
-	if n == 1 {
-		return "1 host has"
-	}
-	return fmt.Sprintf("%d hosts have", n)
-}
+func hostsHave(n int) string { return printable.Plural(n, "host has", "hosts have") }
 
 // noteLimited names the paths whose files have not got the read access of their stored modes.
 func (w *Writer) noteLimited() {
