@@ -162,7 +162,7 @@ func (v *vault) confirmAll() {
 		if has, _ := v.has(r); len(has) == 0 || !reportsToAgent(r) {
 			continue
 		}
-		counted := regexp.MustCompile(regexp.QuoteMeta(target) + `: (held|failing|incomplete), [12] files`)
+		counted := regexp.MustCompile(regexp.QuoteMeta(target) + `: (held|failing|incomplete), [12] file`)
 		if !counted.MatchString(status) || !strings.Contains(status, "mirror confirm NAME") {
 			v.t.Fatalf("the status does not offer the files of %s:\n%s", r.name, status)
 		}

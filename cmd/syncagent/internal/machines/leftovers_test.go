@@ -38,7 +38,7 @@ func TestHostThatLeavesItsGroupGivesUpItsSecrets(t *testing.T) {
 		t.Helper()
 		f.eventually(func() string {
 			_, status := b.run("", "status")
-			counted := regexp.MustCompile(`: held, [12] files`).FindAllString(status, -1)
+			counted := regexp.MustCompile(`: held, [12] file`).FindAllString(status, -1)
 			if len(counted) == want && strings.Count(status, "mirror confirm NAME") == want && !strings.Contains(status, ": gone") {
 				return ""
 			}
