@@ -68,7 +68,7 @@ func TestKubernetes(t *testing.T) {
 		}
 	}
 	if kubectl, err := exec.LookPath("kubectl"); err == nil {
-		if out, err := exec.Command(kubectl, "kustomize", "k8s").CombinedOutput(); err != nil || !strings.Contains(string(out), "image: syncagent:0.10.0") {
+		if out, err := exec.Command(kubectl, "kustomize", "k8s").CombinedOutput(); err != nil || !strings.Contains(string(out), "image: syncagent:0.11.0") {
 			t.Errorf("%v\n%s", err, out)
 		}
 	}

@@ -10,7 +10,7 @@ resources:
 images:
   - name: syncagent
     newName: syncagent
-    newTag: 0.10.0
+    newTag: 0.11.0
   - name: busybox
     newName: busybox
     newTag: 1.37.0

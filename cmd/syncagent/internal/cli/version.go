@@ -8,7 +8,7 @@ import (
 )
 
 // release is the number of this release. The Makefile reads it from this line, for the program and the packages.
-const release = "0.10.0"
+const release = "0.11.0"
 
 // BuildInfo describes how this binary was built. Unknown fields are "unknown".
 type BuildInfo struct {
