@@ -1,5 +1,5 @@
 # An example: a network without a shared file, of all hosts of the group "syncagent". The first of them creates it.
-#   ansible-playbook -i hosts site.yml -e syncagent_package=../dist/syncagent_0.10.0_amd64.deb
+#   ansible-playbook -i hosts site.yml -e syncagent_package=../dist/syncagent_0.11.0_amd64.deb
 # A second run changes nothing, and --check works on hosts that are set up. docs/automation.md has a play for hosts that start from a shared file.
 #
 # The host syncagent_first needs the admin key only while the role adds a host. Before you rebuild it, set that variable to another member,
