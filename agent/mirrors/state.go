@@ -66,7 +66,12 @@ func publicStop(status mirror.Status) string {
 
 // changesAt returns the changes of a snapshot, without the last good state. For a template it reads the journal, and so may wait for the disk.
 func (one *Mirror) changesAt(now mirror.Snapshot) state.Changes {
-	return state.Changes{Waiting: one.valuesOf(now.Waiting()), Aside: now.Aside(), Refused: one.valuesOf(now.Refused()), Unrendered: one.unrendered()}
+	return state.Changes{Waiting: one.valuesOf(now.Waiting()), Aside: now.Aside(), Refused: one.refusedValues(now), Unrendered: one.unrendered()}
+}
+
+// refusedValues is valuesOf for the refused change. A value that has come since then may be its repair, and is not to blame.
+func (one *Mirror) refusedValues(now mirror.Snapshot) []mirror.Planned {
+	return now.AsPlanned(one.valuesOf(now.Refused()))
 }
 
 // valuesOf returns the values in the store that a change of files follows. For a template they are those that its file was not made

@@ -21,7 +21,7 @@ const leastHistory = 7 * 24 * time.Hour
 func (one *Mirror) warnWhileUnkept(ctx context.Context) {
 	warned := false
 	for one.guarded && pause.ForBeat(ctx, unkeptInterval) {
-		refused := one.valuesOf(one.Snapshot().Refused())
+		refused := one.refusedValues(one.Snapshot())
 		if len(refused) > 0 && !warned {
 			first := time.Now()
 			for _, p := range refused {

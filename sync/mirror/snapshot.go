@@ -77,6 +77,21 @@ func (s Snapshot) Refused() []Planned {
 	return planned(s.gate.Pending.Files)
 }
 
+// AsPlanned takes the values by which the newest text of a Composer differs from the file, and returns those of the text that waits or
+// is refused. The two differ if the source has changed since the last plan, as during a probe.
+func (s Snapshot) AsPlanned(newest []Planned) (values []Planned) {
+	for _, p := range newest {
+		v, composed := s.gate.Pending.VersionOf(p.Path)
+		if !composed {
+			return newest
+		}
+		if v != p.Had {
+			values = append(values, Planned{Path: p.Path, Version: v, Had: p.Had})
+		}
+	}
+	return values
+}
+
 // OnTrial returns the change that commands are judging.
 func (s Snapshot) OnTrial() []Planned { return planned(s.gate.OnTrial) }
 

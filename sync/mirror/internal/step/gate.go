@@ -32,6 +32,16 @@ type Pending struct {
 	Files    map[string]Planned // by relative path
 	Refused  bool
 	Decision Turn // about exactly these versions
+
+	madeOf func() Values // of a composed file; else nil
+}
+
+// VersionOf returns the version that a value has in the pending text of a composed file. Known is false for other changes.
+func (p Pending) VersionOf(path string) (v record.Version, known bool) {
+	if p.madeOf == nil {
+		return v, false
+	}
+	return p.madeOf()[path], true
 }
 
 // Waiting returns the files that wait for their turn.
@@ -271,7 +281,7 @@ func (g *Gate) ask(files map[string]Planned, refused bool, own Turn) (Turn, Pend
 	if !t.Confirmed && (own.Take || g.open || g.hasCleared(files)) {
 		t = Turn{Take: true, Confirmed: own.Confirmed}
 	}
-	next := Pending{files, refused, t}
+	next := Pending{Files: files, Refused: refused, Decision: t}
 	if t.Confirmed || t.Take && !refused {
 		g.final = t.Confirmed || g.final && g.hasCleared(files)
 		g.cleared, next = files, Pending{}
@@ -314,5 +324,6 @@ func (g *Gate) set(p Pending) {
 	if !maps.Equal(g.pending.Files, p.Files) || g.pending.Refused != p.Refused {
 		pause.Wake(g.Changed)
 	}
+	p.madeOf = g.planned
 	g.pending = p
 }
