@@ -478,3 +478,27 @@ func TestWriteDuringAStartRestartsNoApplicationWithOldFiles(t *testing.T) {
 		})
 	}
 }
+
+// The expiry goes back for the repair, and then waits a moment for it. The application must not load the expired value meanwhile.
+func TestG14_RepairOvertakesTheProbeOfAnExpiry(t *testing.T) {
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{programOf("template", "1,all", "probe rollback")}}},
+		"", func(h *history) {
+			h.write("certs/cert=sick", 30*time.Second)
+			h.perform(&deploy{change: h.changeOf("web/" + leaseName), way: "put --ttl"})
+			h.pass(20*time.Second+2*tick, nil) // the application is starting without the value
+			h.writeAndWait("certs/cert")
+		})
+}
+
+// The template is busy with another value when the repair comes, so its refusal is still that of the earlier text.
+func TestG14_BusyTemplateDoesNotBlameItsRepair(t *testing.T) {
+	slow := programOf("template", "1,all", "check probe rollback")
+	slow.checkTakes = 4 * time.Second
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{programOf("mirror of all roles' files", "1,all", "rollback"), slow}}},
+		"", func(h *history) {
+			h.write("certs/cert=sick web/conf", time.Minute)
+			h.perform(&deploy{change: h.changeOf("web/" + leaseName), way: "put --ttl"})
+			h.pass(2*time.Second, nil)
+			h.writeAndWait("certs/cert")
+		})
+}

@@ -14,13 +14,14 @@ func (s *Stepper) Overtaken() Overtaken {
 }
 
 // WaitsWith reports whether a change waits for its turn that has each value of an overtaken one, or a later write at its path. It is
-// false after one of them was revoked, or if the change is refused or stopped.
+// false after one of them was revoked, or if the change is refused or stopped. An exempt step waits only with its expiries, for a moment.
 func (s *Stepper) WaitsWith(o Overtaken) bool {
 	pending := s.now.Pending
-	if !o.isChange || len(pending.Waiting()) == 0 || pending.Decision.Held {
-		return false
+	waits := s.tried.expiriesWait
+	if o.isChange {
+		waits = len(pending.Waiting()) > 0 && !pending.Decision.Held
 	}
-	return s.Supersedes(o)
+	return waits && s.Supersedes(o)
 }
 
 // Supersedes reports whether the source has each value of an overtaken step, or a later write at its path.

@@ -142,6 +142,7 @@ func (s *Stepper) expiriesWait(all parts) bool {
 		return false
 	}
 	s.expectExpiry(until)
+	s.tried.expiriesWait = true
 	return true
 }
 
