@@ -258,8 +258,12 @@ func (l *life) retire() bool {
 func (l *life) retireAt(at, h *host) {
 	l.insist(at, "acl", "retire", h.name)
 	l.putOut(h)
-	time.Sleep(2 * time.Second) // what it writes within a second still counts
+	awaitRetirement()
 }
+
+// awaitRetirement lets the date of a retirement pass, which is up to a second ahead. Until then, writes still count. And a store that is
+// made before an invitation ends does not take that invitation's hosts at their word afterwards.
+func awaitRetirement() { time.Sleep(2 * time.Second) }
 
 // revoke may hit a key that was retired or replaced long ago.
 func (l *life) revoke() bool {
@@ -282,6 +286,7 @@ func (l *life) noteRetired(printed string) {
 	for _, i := range l.invitations {
 		if strings.Contains(printed, "the invitation "+i.name+" is retired") {
 			i.ended, i.toRenew = true, true
+			awaitRetirement()
 		}
 	}
 }
@@ -296,6 +301,7 @@ func (l *life) endInvitation() bool {
 	switch {
 	case !i.ended && l.dice.IntN(2) == 0:
 		l.insist(l.anyLive(), "acl", "retire", i.name)
+		awaitRetirement()
 	case l.spare(guests...):
 		printed := l.sign(l.anyLive(guests...), "acl", "revoke", i.name, "--drop").stderr
 		for _, h := range guests {
