@@ -35,3 +35,16 @@ func TestG17_RolloutThatRepairsAPartOfATextWaitsForTheLock(t *testing.T) {
 		h.rollOut("certs/cert", certsPrefix, "all")
 	})
 }
+
+// The first files of the new host are refused. One of them is from a rollout, which this host has not missed, and does not try alone.
+// The next rollout repairs the other one, and brings both.
+func TestG17_NewHostDoesNotSplitItsRefusedFirstFiles(t *testing.T) {
+	p := programOf("mirror of the shared certificate", "", "lock check probe rollback")
+	withStory(t, []role{{name: "web", size: 2, grows: true, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
+		h.rollOut("certs/cert certs/key", certsPrefix, "all")
+		h.write("certs/key=crash", 30*time.Second)
+		h.afflict(hostJoins, 0, h.nodes[2])
+		h.pass(30*time.Second, nil)
+		h.rollOut("certs/key", certsPrefix, "all")
+	})
+}

@@ -39,6 +39,7 @@ func (d difference) mayPass() bool { return d.expires || d.missed }
 
 // itemDifferences returns the differences of a mirror that shows values as they are.
 func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
+	hasState := s.o.Journal.FileCount() > 0 // an empty directory has missed nothing: a rollout alone would fill it by halves
 	for _, i := range items {
 		expires := i.Base.Expires
 		if i.HasDesired {
@@ -47,7 +48,7 @@ func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
 		p := s.planned(i)
 		by := cmp.Or(p.Version, s.lifetimes[p.Path].Deleted)
 		why := s.causes[i.Path]
-		all = append(all, difference{Planned: p, by: by, expires: !expires.IsZero(), missed: why == Missed, accepted: why == Accepted})
+		all = append(all, difference{Planned: p, by: by, expires: !expires.IsZero(), missed: why == Missed && hasState, accepted: why == Accepted})
 	}
 	return all
 }
