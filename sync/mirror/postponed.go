@@ -47,8 +47,8 @@ func (p *postponement) timeIsUp() <-chan time.Time {
 	return time.After(time.Until(p.until))
 }
 
-// yield takes a change back whose probe was overtaken. Nothing is refused. The probe had begun at a time.
-func (rb *rollback) yield(ctx context.Context, trial []journal.Undo, began time.Time) error {
+// yield takes a change back whose probe was overtaken. Nothing is refused.
+func (rb *rollback) yield(ctx context.Context, trial []journal.Undo) error {
 	rb.loader.filesChanged()
 	rb.todo.outdate(1)
 	rb.prober.gaveWay()
@@ -64,7 +64,7 @@ func (rb *rollback) yield(ctx context.Context, trial []journal.Undo, began time.
 		return ctx.Err()
 	}
 	rb.postponed.overtaken, rb.postponed.until = rb.stepper.Overtaken(), time.Now().Add(maxPostponed)
-	rb.lookout.postpone(paths, began)
+	rb.lookout.postpone(paths, rb.prober.loadedAt)
 	rb.holdCommands()
 	return nil
 }

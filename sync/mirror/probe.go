@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"time"
 
 	"syncagent/sync/mirror/internal/check"
 	"syncagent/sync/mirror/internal/layout"
@@ -30,6 +31,8 @@ type prober struct {
 	overtake  func(gaveWay bool) (waits, mayRepair bool) // see arrivals.overtake
 	board     *board
 	yields    *int // probes in a row that gave way to a later change, in any session
+
+	loadedAt time.Time // when the last probe began, or last waited for the triggers; the time to come up counts from there
 }
 
 // gaveWay counts a probe that was overtaken.
@@ -48,6 +51,7 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 	if pr.once {
 		_ = pr.o.Triggers.RunPending(ctx, pr.o.ran(pr.j)) // Loaded finds what failed
 	}
+	pr.loadedAt = time.Now()
 	r := judge(&check.Probe{
 		Job: pr.commands.probeJob(paths), Hold: pr.o.Hold,
 		Loaded: func() (bool, []byte, error) {
@@ -55,7 +59,11 @@ func (pr *prober) probe(ctx context.Context, paths []string, judge func(*check.P
 				return true, nil, nil
 			}
 			pr.lockCheck.serveTriggers(ctx)
-			return check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed)
+			loaded, output, err := check.Loaded(pr.j, pr.o.Triggers, pr.o.Prefix, changed)
+			if !loaded {
+				pr.loadedAt = time.Now()
+			}
+			return loaded, output, err
 		},
 		Overtaken: func() (waits, mayRepair bool) { return pr.overtake(*pr.yields >= maxYields) },
 	}, ctx)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"syncagent/internal/progress"
 	"syncagent/internal/test/fault"
@@ -131,7 +130,6 @@ func (rb *rollback) conclude(ctx context.Context) error {
 			judge = (*check.Probe).HoldsBriefly
 		}
 		defer rb.commands.board.beginProbe()() // with the rollback, which ends in another probe
-		began := time.Now()
 		r := rb.prober.probe(ctx, paths, judge)
 		rb.commands.settings.noteProbe(r.Err)
 		switch {
@@ -142,7 +140,7 @@ func (rb *rollback) conclude(ctx context.Context) error {
 		case rb.arrivals.noneFor(paths) && rb.stepper.ForceIfAccepted(ctx): // the service must not load the old files in between
 			rb.lookout.forced(paths)
 		case errors.Is(r.Err, check.ErrOvertaken):
-			return rb.yield(ctx, trial, began)
+			return rb.yield(ctx, trial)
 		default:
 			r.Err = fmt.Errorf("the probe failed: %w", r.Err)
 			return rb.reject(ctx, trial, r, true)

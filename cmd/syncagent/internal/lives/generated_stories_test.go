@@ -502,3 +502,17 @@ func TestG14_BusyTemplateDoesNotBlameItsRepair(t *testing.T) {
 			h.writeAndWait("certs/cert")
 		})
 }
+
+// The time to come up begins when the slow restart ends, so the application keeps its files while the second write waits.
+func TestG14_WriteOvertakesTheProbeAfterASlowRestart(t *testing.T) {
+	p := programOf("mirror of the shared certificate", "1,all", "probe")
+	p.startsIn = 3 * time.Second
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
+		change := h.changeOf("certs/key")
+		w := change[certsPrefix+"/key"]
+		w.slows, w.delay = restartCommand, 4*time.Second
+		h.perform(&deploy{change: change, way: "batch"})
+		h.pass(4*time.Second, nil)
+		h.write("certs/cert", 0)
+	})
+}
