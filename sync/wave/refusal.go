@@ -87,8 +87,9 @@ func (t *Turn) leavesItHere(h *host) bool {
 	return o.blames() && o.Host == t.self
 }
 
-// keepsWaitingForThisHost reports whether a refuser has long waited for this host, although this host leaves the first turn to it.
-// That happens if the refuser asks about only a part of the change: the answer then does not tell it to go first.
+// keepsWaitingForThisHost reports whether another host has long waited for this one, although this one leaves the first turn to it.
+// That happens if a refuser asks about only a part of the change: the answer then does not tell it to go first. It also happens if an
+// earlier host comes while the application here still runs a part of the change, whose probe was overtaken.
 func (t *Turn) keepsWaitingForThisHost(h *host) bool {
 	o := h.answer.Obstacle
 	return o.Host == t.self && !o.blames() && h.at.Sub(h.blockedSince) >= before

@@ -66,6 +66,24 @@ func TestHostStopsLeavingARepairToOneThatWaitsForIt(t *testing.T) {
 	}
 }
 
+func TestG14_HostStopsLeavingItsTurnToAnEarlierOneThatWaitsForIt(t *testing.T) {
+	t.Parallel()
+	earlier, self, now := ID{1}, ID{2}, time.Now()
+	for obstacle, takes := range map[Blocker]bool{{Host: self}: true, {Host: self, Silent: time.Minute}: false, {}: false} {
+		turn := NewTurn(Steps{"1", "all"}, holdFor, self)
+		look := func(after time.Duration) Verdict {
+			a := Answer{Kind: Waits, Queued: true, Obstacle: obstacle}
+			return turn.Look(now.Add(after), "change", []ID{earlier}, func([]ID) map[ID]Answer { return map[ID]Answer{earlier: a} })
+		}
+		if look(0).Take || look(before-time.Second).Take {
+			t.Errorf("with %+v, the earlier host gets no time to go first", obstacle)
+		}
+		if v := look(before + 5*time.Second); v.Take != takes {
+			t.Errorf("with %+v: %+v, want to take it: %v", obstacle, v, takes)
+		}
+	}
+}
+
 func TestG14_HostThatHasOnlyReportedARepairIsAskedAgainBeforeAnotherGoesFirst(t *testing.T) {
 	t.Parallel()
 	other, now := ID{1}, time.Now()

@@ -516,3 +516,21 @@ func TestG14_WriteOvertakesTheProbeAfterASlowRestart(t *testing.T) {
 		h.write("certs/cert", 0)
 	})
 }
+
+// The host that is off may come before the one whose probe is overtaken. Each host is off once, so in one round it does.
+func TestG14_EarlierHostReturnsWhileAnOvertakenProbeWaits(t *testing.T) {
+	p := programOf("mirror of the shared certificate", "1,all", "probe rollback")
+	p.startsIn, p.timeout = 3*time.Second, 20*time.Second
+	withStory(t, []role{{name: "web", size: 2, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
+		for _, name := range []string{"web1", "web2"} {
+			h.befall(hostOff, name, 0, 25*time.Second)
+			h.pass(20*time.Second, nil)
+			change := h.changeOf("certs/key")
+			w := change[certsPrefix+"/key"]
+			w.slows, w.delay = restartCommand, 15*time.Second
+			h.perform(&deploy{change: change, way: "batch"})
+			h.pass(12*time.Second, nil)
+			h.writeAndWait("certs/cert")
+		}
+	})
+}
