@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"syncagent/agent/mirrors/internal/state"
+	"syncagent/internal/holdup"
 	"syncagent/internal/progress"
 	"syncagent/internal/record"
 	"syncagent/sync/mirror"
@@ -439,11 +440,16 @@ func roleOf(tests uint32, template string) progress.Role {
 // addBlocker passes on what keeps the change at a gate.
 func (e *evidence) addBlocker(g *gateState) {
 	holdsMore := len(g.queued) > len(e.change) && len(e.change) < state.MaxPaths // a delete may have repaired that
-	if holdsMore || g.last.blocker.Host == (wave.ID{}) {
+	o := wave.Blocker{Host: g.last.blocker.Host, Silent: g.last.blocker.Silent} // without any blame
+	switch {
+	case o.Host == (wave.ID{}):
+		return
+	case !holdsMore:
+		held, rest := among(e.change, g.queued)
+		o = blockerFor(g.last.blocker, held, rest)
+	case g.last.Why.Kind != holdup.WaitTrying || e.blocker.Host != (wave.ID{}): // else the asking host may be the one that it waits for
 		return
 	}
-	held, rest := among(e.change, g.queued)
-	o := blockerFor(g.last.blocker, held, rest)
 	o.Silent += e.now.Sub(g.last.at)
 	if !e.blocker.Refused || (e.blocker.Earlier && o.Refused) {
 		e.blocker = o
