@@ -98,6 +98,8 @@ var (
 		"An erasure does not delete the files that syncagent has saved at a repair, a restore, a takeover, a reverted edit or a lost conflict. `set-aside` names them")
 	expirySkipsCheck = stated("an expiry skips the check",
 		"An expired or revoked value was [removed by force]")
+	awaitsOtherPart = stated("a failure was not shown yet, because another mirror of the host lacked its part of the write",
+		"The failure counts only when the other parts are in place or refused, or after `timeout`")
 )
 
 func TestLimitsOfGeneratedDeploysAreInTheManual(t *testing.T) {

@@ -63,9 +63,22 @@ func (h *history) requireCause(n *node, d *deploy, w *word, r result) {
 		h.breach("truth", "%s has refused %v, but on %s: %v%s", refusers[0], w, n.name, r, r.stdout)
 	}
 	shares := !slices.ContainsFunc(refusers, func(a *app) bool { return !a.shareOutput || !a.node.mayRead(a.scope()) })
-	if shares && n.mayRead("/") && !strings.Contains(r.stdout+r.stderr, "says so>") {
+	switch {
+	case !shares, !n.mayRead("/"), strings.Contains(r.stdout+r.stderr, "says so>"):
+	case !slices.ContainsFunc(refusers, func(a *app) bool { return !h.mayAwaitOtherPart(a, d) }):
+		h.excuse(awaitsOtherPart)
+	default:
 		h.breach("truth", "%s shares its output, but %s does not see it: %v%s", refusers[0], n.name, r, r.stdout)
 	}
+}
+
+// mayAwaitOtherPart reports whether an application is within its timeout, and another one on its host has yet to get its part of a deploy.
+func (h *history) mayAwaitOtherPart(a *app, d *deploy) bool {
+	runs := h.book.since(d.began)
+	lacksPart := func(other *app) bool {
+		return other.isChangedBy(d) && !slices.ContainsFunc(runs, func(r appRun) bool { return r.app == other })
+	}
+	return h.book.now()-d.began < a.timeout && slices.ContainsFunc(a.node.apps, lacksPart)
 }
 
 // The law of secrecy: a value appears only on hosts that may read it. The output of a command appears only on its own host, and with
