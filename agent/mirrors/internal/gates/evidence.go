@@ -440,7 +440,7 @@ func roleOf(tests uint32, template string) progress.Role {
 // addBlocker passes on what keeps the change at a gate.
 func (e *evidence) addBlocker(g *gateState) {
 	holdsMore := len(g.queued) > len(e.change) && len(e.change) < state.MaxPaths // a delete may have repaired that
-	o := wave.Blocker{Host: g.last.blocker.Host, Silent: g.last.blocker.Silent} // without any blame
+	o := wave.Blocker{Host: g.last.blocker.Host, Silent: g.last.blocker.Silent}  // without any blame
 	switch {
 	case o.Host == (wave.ID{}):
 		return
