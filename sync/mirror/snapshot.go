@@ -77,8 +77,8 @@ func (s Snapshot) Refused() []Planned {
 	return planned(s.gate.Pending.Files)
 }
 
-// AsPlanned takes the values by which the newest text of a Composer differs from the file, and returns those of the text that waits or
-// is refused. The two differ if the source has changed since the last plan, as during a probe.
+// AsPlanned gives the changed values of a template the versions that its pending text has, and drops the values that have come later.
+// The template may render a newer text while its mirror is busy with a check or a probe.
 func (s Snapshot) AsPlanned(newest []Planned) (values []Planned) {
 	for _, p := range newest {
 		v, composed := s.gate.Pending.VersionOf(p.Path)

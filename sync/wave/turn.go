@@ -300,7 +300,7 @@ func (t *Turn) stateOf(now time.Time, h *host) (state, bool) {
 	case h.at.IsZero() && h.relayed && !h.firstAsked.IsZero() && h.asked.Sub(h.firstAsked) >= mute: // its answers may only be late, so it has not left its turn unused
 		s.kind, s.since = Away, now.Sub(h.firstAsked)
 	case s.kind == Waits: // also if it has not answered yet
-		hearsThisHost := h.answer.Obstacle.Silent < before // else it stops waiting at its next question
+		hearsThisHost := h.answer.Obstacle.Silent < before // if it takes this host for away, it goes first as soon as it asks again
 		s.idle = (h.passive && !h.answer.Queued) || t.leavesItHere(h) || (hearsThisHost && t.keepsWaitingForThisHost(h))
 	}
 	return s, true

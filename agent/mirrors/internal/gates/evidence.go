@@ -437,17 +437,18 @@ func roleOf(tests uint32, template string) progress.Role {
 	return progress.Role{Tests: progress.Tests(tests), Template: template}
 }
 
-// addBlocker passes on what keeps the change at a gate.
+// addBlocker passes on what keeps the change at a gate. If the gate holds more than the change, it passes on no blame, and names only a
+// host that is trying the change. That may be the asking host, which must learn that this one waits for it.
 func (e *evidence) addBlocker(g *gateState) {
 	holdsMore := len(g.queued) > len(e.change) && len(e.change) < state.MaxPaths // a delete may have repaired that
-	o := wave.Blocker{Host: g.last.blocker.Host, Silent: g.last.blocker.Silent}  // without any blame
+	o := wave.Blocker{Host: g.last.blocker.Host, Silent: g.last.blocker.Silent}
 	switch {
 	case o.Host == (wave.ID{}):
 		return
 	case !holdsMore:
 		held, rest := among(e.change, g.queued)
 		o = blockerFor(g.last.blocker, held, rest)
-	case g.last.Why.Kind != holdup.WaitTrying || e.blocker.Host != (wave.ID{}): // else the asking host may be the one that it waits for
+	case g.last.Why.Kind != holdup.WaitTrying || e.blocker.Host != (wave.ID{}):
 		return
 	}
 	o.Silent += e.now.Sub(g.last.at)

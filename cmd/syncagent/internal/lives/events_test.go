@@ -261,8 +261,8 @@ func (l *life) retireAt(at, h *host) {
 	awaitRetirement()
 }
 
-// awaitRetirement lets the date of a retirement pass, which is up to a second ahead. Until then, writes still count. And a store that is
-// made before an invitation ends does not take that invitation's hosts at their word afterwards.
+// awaitRetirement lets the date of a retirement pass, which is up to a second ahead. Until then, writes still count. And a host that is
+// installed before an invitation ends cannot catch up from the hosts of that invitation alone.
 func awaitRetirement() { time.Sleep(2 * time.Second) }
 
 // revoke may hit a key that was retired or replaced long ago.

@@ -36,8 +36,8 @@ func TestG17_RolloutThatRepairsAPartOfATextWaitsForTheLock(t *testing.T) {
 	})
 }
 
-// The first files of the new host are refused. One of them is from a rollout, which this host has not missed, and does not try alone.
-// The next rollout repairs the other one, and brings both.
+// A new host refuses its first files: a good certificate from an earlier rollout, and a bad key. It must not try either file alone.
+// A second rollout repairs the key, and the host then takes both files.
 func TestG17_NewHostDoesNotSplitItsRefusedFirstFiles(t *testing.T) {
 	p := programOf("mirror of the shared certificate", "", "lock check probe rollback")
 	withStory(t, []role{{name: "web", size: 2, grows: true, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {

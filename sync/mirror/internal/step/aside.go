@@ -39,7 +39,7 @@ func (d difference) mayPass() bool { return d.expires || d.missed }
 
 // itemDifferences returns the differences of a mirror that shows values as they are.
 func (s *Stepper) itemDifferences(items []plan.Item) (all []difference) {
-	hasState := s.o.Journal.FileCount() > 0 // an empty directory has missed nothing: a rollout alone would fill it by halves
+	hasState := s.o.Journal.FileCount() > 0 // a missed rollout is tried alone, which would leave an empty directory half filled
 	for _, i := range items {
 		expires := i.Base.Expires
 		if i.HasDesired {

@@ -14,7 +14,7 @@ func (s *Stepper) Overtaken() Overtaken {
 }
 
 // WaitsWith reports whether a change waits for its turn that has each value of an overtaken one, or a later write at its path. It is
-// false after one of them was revoked, or if the change is refused or stopped. An exempt step waits only with its expiries, for a moment.
+// false after one of them was revoked, or if the change is refused or stopped. An exempt step waits only while its expiries are put off.
 func (s *Stepper) WaitsWith(o Overtaken) bool {
 	pending := s.now.Pending
 	waits := s.tried.expiriesWait

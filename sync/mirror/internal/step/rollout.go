@@ -137,7 +137,7 @@ func (s *Stepper) noteBehind() {
 }
 
 // hidesPartOfChange reports whether a rollout has replaced a part of a change that was pending. The rest alone would be a state that the
-// store never had, and would stay if the rollout is taken back. An empty directory can only take both together.
+// store never had, and would stay if the rollout is taken back. An empty directory takes the rollout with the rest.
 func (s *Stepper) hidesPartOfChange() bool {
 	all := s.o.Journal.Rollouts()
 	if len(all) == 0 || s.o.Journal.FileCount() == 0 {

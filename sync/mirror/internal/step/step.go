@@ -248,7 +248,7 @@ type planFacts struct {
 type attempts struct {
 	whole, exempt, back bool
 	exemptWaits         bool   // the next pass plans the exempt step again, so the change neither overtakes it nor lends it its refusal
-	expiriesWait        bool   // see the method of that name
+	expiriesWait        bool   // the exempt step was put off for a moment; see Stepper.expiriesWait
 	aside               string // the change in that step; empty: it was not tried
 	ahead               string // the state that this step leads to; empty: it was not tried
 	together            bool   // see advanceTogether
