@@ -60,6 +60,8 @@ var (
 		"If the command now succeeds, the new files were at fault. The mirror does not try them again until you change a value")
 	onlyStoppedText = stated("a rollout cannot repair what only a stopped text reads",
 		"A rollout cannot repair a value that only the stopped text of a template reads")
+	partOfFirstFiles = stated("a rollout cannot repair a part of the first files",
+		"Nor can it repair a part of a mirror's first files")
 	uncovered = stated("a later change has uncovered a stopped value",
 		"If it removes an override or flips a switch, another host can load the value behind it, although one has refused it")
 	releasedRest = stated("the repair of one host's file let the next host try its own file of the same write",

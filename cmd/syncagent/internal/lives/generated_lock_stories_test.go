@@ -36,8 +36,8 @@ func TestG17_RolloutThatRepairsAPartOfATextWaitsForTheLock(t *testing.T) {
 	})
 }
 
-// A new host refuses its first files: a good certificate from an earlier rollout, and a bad key. It must not try either file alone.
-// A second rollout repairs the key, and the host then takes both files.
+// A new host refuses its first files, of which one came by a rollout. It neither tries that one alone, nor keeps it alone after a rollout
+// of the other one has gone back. An ordinary write repairs it.
 func TestG17_NewHostDoesNotSplitItsRefusedFirstFiles(t *testing.T) {
 	p := programOf("mirror of the shared certificate", "", "lock check probe rollback")
 	withStory(t, []role{{name: "web", size: 2, grows: true, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {
@@ -45,6 +45,14 @@ func TestG17_NewHostDoesNotSplitItsRefusedFirstFiles(t *testing.T) {
 		h.write("certs/key=crash", 30*time.Second)
 		h.afflict(hostJoins, 0, h.nodes[2])
 		h.pass(30*time.Second, nil)
+		d := &deploy{change: h.changeOf("certs/key=afar"), way: "rollout", prefix: certsPrefix, steps: "all", hold: 2 * time.Second, waits: true}
+		h.addProbe(d, 0)
+		h.perform(d)
+		h.pass(30*time.Second, nil)
+		if files := h.nodes[2].apps[0].files(); len(files) > 0 {
+			t.Errorf("the new host has %v, want an empty directory", files)
+		}
 		h.rollOut("certs/key", certsPrefix, "all")
+		h.writeAndWait("certs/key")
 	})
 }

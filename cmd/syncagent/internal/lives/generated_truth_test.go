@@ -63,6 +63,8 @@ func (h *history) requireTruth(d *deploy) {
 		h.excuse(expiredMeanwhile)
 	case d.isRollout() && h.repairsOnlyStoppedText(d):
 		h.excuse(onlyStoppedText)
+	case d.isRollout() && h.repairsPartOfFirstFiles(d):
+		h.excuse(partOfFirstFiles)
 	case d.isRollout() && h.namesAnotherThanTheFailingHolder(d):
 		h.excuse(namedBeforeHolder)
 	default:
@@ -159,6 +161,16 @@ func (h *history) repairsOnlyStoppedText(d *deploy) bool {
 		return slices.ContainsFunc(replaced, func(p string) bool {
 			return a.follows(d.before, p) && a.follows(d.after(), p) && len(lastGood) > 0 && !slices.ContainsFunc(lastGood, func(w *word) bool { return w.path == p })
 		})
+	})
+}
+
+// repairsPartOfFirstFiles reports whether a rollout was held back by an empty directory that has refused a value which the rollout replaces.
+func (h *history) repairsPartOfFirstFiles(d *deploy) bool {
+	why := errorLine.FindString(d.result.stderr)
+	replaced := those(d.before.bad(), func(p string) bool { return slices.Contains(d.change.paths(), p) })
+	return slices.ContainsFunc(h.apps(), func(a *app) bool {
+		heldBack := strings.Contains(why, a.node.name+": ") && strings.Contains(why, "a rollout has replaced a part of the change")
+		return heldBack && len(d.files[a]) == 0 && slices.ContainsFunc(replaced, a.uses)
 	})
 }
 

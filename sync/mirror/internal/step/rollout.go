@@ -137,10 +137,10 @@ func (s *Stepper) noteBehind() {
 }
 
 // hidesPartOfChange reports whether a rollout has replaced a part of a change that was pending. The rest alone would be a state that the
-// store never had, and would stay if the rollout is taken back. An empty directory takes the rollout with the rest.
+// store never had, and would stay if the rollout is taken back.
 func (s *Stepper) hidesPartOfChange() bool {
 	all := s.o.Journal.Rollouts()
-	if len(all) == 0 || s.o.Journal.FileCount() == 0 {
+	if len(all) == 0 {
 		return false
 	}
 	_, next := s.versions()
