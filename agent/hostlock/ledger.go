@@ -92,15 +92,13 @@ func (b *ledger) isEmpty() bool {
 // dropGone removes the users that have sent no request for a while. A user whose application may be down stays as long as the host has
 // its mirror. The caller has locked mu.
 func (b *ledger) dropGone(l *lock, mirrors []Mirror) {
-	onTrial := l.anyUser(func(u *userRecord) bool { return u.trial && u.mayBeDown() })
-	for _, u := range l.users {
-		if onTrial && !u.trial && u.mayBeDown() { // the trial may have stopped its service, and be about to start it again
-			u.seen = time.Now()
-		}
+	if l.onTrial() {
+		l.lastTrial = time.Now()
 	}
 	b.drop(l, func(u *userRecord) bool {
 		hasMirror := slices.ContainsFunc(mirrors, func(m Mirror) bool { return u.is(m.Dir, m.Journal) && (u.trial || m.Lock == l.prefix) })
-		stays := hasMirror && u.mayBeDown()
+		mayReturn := !u.trial && time.Since(l.lastTrial) <= wishKept // the trial may have stopped its service, and be about to start it again
+		stays := (hasMirror || mayReturn) && u.mayBeDown()
 		return !stays && time.Since(u.seen) > wishKept
 	})
 }

@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	apiv1 "syncagent/agent/api/v1"
 	"syncagent/internal/holdup"
+	"syncagent/internal/record"
 )
 
 const (
@@ -76,6 +79,48 @@ func TestFailingHolderGoesFirstOnlyWithAFileThatNeedsItsLock(t *testing.T) {
 	if len(b.byPrefix) != 1 {
 		t.Error("a file that waits has added a lock")
 	}
+}
+
+// A trial that is taken back removes its new service, which may have the lock. The next trial starts it again, with another journal.
+func TestG17_ServiceOfAnEarlierTrialDoesNotKeepItsSuccessorOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startLedger(filepath.Join(t.TempDir(), "locks.json"))
+		b.take()
+		gets := func(r *apiv1.LockRequest, writes ...record.ID) bool {
+			r.Prefix, r.Need = testLock, apiv1.LockRequest_NEED_WANT
+			answer, _, err := b.answer(testLock, r, &Purpose{Writes: writes, Probes: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return answer.GetGranted()
+		}
+		follower := Mirror{Dir: "/published"}
+		pass := func(d time.Duration) {
+			for end := time.Now().Add(d); time.Now().Before(end); b.follow([]Mirror{follower}) {
+				time.Sleep(time.Second)
+			}
+		}
+		trial := &apiv1.LockRequest{Dir: follower.Dir, Trial: true}
+		if !gets(trial) || !gets(&apiv1.LockRequest{Dir: testDir, Journal: "first"}, record.ID{1}) {
+			t.Fatal("the first trial or its service lacks the lock")
+		}
+		pass(2 * wishKept)
+
+		second := &apiv1.LockRequest{Dir: testDir, Journal: "second"}
+		if !gets(second) {
+			t.Error("the service waits for one that has stopped")
+		}
+		b.done(testLock, second)
+		b.done(testLock, trial)
+		pass(wishKept - time.Second)
+		if own, _, _ := b.needs(testLock); !own.Holds {
+			t.Error("the lock goes back before a service that the trial has stopped can return")
+		}
+		pass(2 * time.Second)
+		if own, _, _ := b.needs(testLock); own.Holds {
+			t.Error("the host keeps the lock for a service that is gone")
+		}
+	})
 }
 
 func TestHolderNamesNoTimeBeforeItsFirstRound(t *testing.T) {

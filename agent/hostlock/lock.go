@@ -38,6 +38,8 @@ type lock struct {
 	watchUntil time.Time
 	// announced is when the follower last said that a services file, which waits for its turn, will need the lock.
 	announced time.Time
+	// lastTrial is when ledger.dropGone last found onTrial true.
+	lastTrial time.Time
 
 	// version identifies the value that this host had stored for the lock at the end of the last complete round.
 	version record.Version
@@ -58,6 +60,11 @@ func (l *lock) apply(event lockEvent) { l.state = lockTransitions.after(l.state,
 
 // anyUser reports whether a condition is true for some user of the lock.
 func (l *lock) anyUser(is func(*userRecord) bool) bool { return slices.ContainsFunc(l.users, is) }
+
+// onTrial reports whether a trial has the lock, or runs without it.
+func (l *lock) onTrial() bool {
+	return l.anyUser(func(u *userRecord) bool { return u.trial && u.mayBeDown() })
+}
 
 // userRecord is the agent's record of one user of a lock: a mirror, or a trial, which is the test of a new services file.
 type userRecord struct {
@@ -84,7 +91,7 @@ type userRecord struct {
 	hasFailed bool
 	// purpose is that of the user's last request. It is never nil.
 	purpose *Purpose
-	// seen is when the user last sent a request, or was otherwise known to exist.
+	// seen is when the user last sent a request, or when the agent read it from locks.json.
 	seen time.Time
 }
 

@@ -29,7 +29,7 @@ func (p *Purpose) sharesWriteWith(other *Purpose) bool {
 // keepsOut reports whether a user that lacks the lock has to wait for the users that have it. It does not if one of them fails, since its
 // change may be the repair, or if one of them has a part of the same write.
 func (l *lock) keepsOut(u *userRecord) (waits bool) {
-	onTrial := l.anyUser(func(other *userRecord) bool { return other.trial && other.mayBeDown() })
+	onTrial := l.onTrial()
 	for _, other := range l.users {
 		runs := time.Since(other.seen) < wishKept // a mirror that has stopped keeps its lock, but runs no probe
 		if other == u || other.trial || !other.mayBeDown() || !runs {
