@@ -162,7 +162,8 @@ func (s *session) follow(ctx context.Context, box *inbox, ended chan error) (syn
 		if err := s.trySettings(ctx); err != nil {
 			return synced, err
 		}
-		if !s.settings.undecided() && !s.lock.defers() { // else their trial runs the probe, or the command has yet to run
+		// A trial of settings runs the probe itself, but only if there are files. A deferred command has yet to run.
+		if trialProbes := s.settings.undecided() && s.j.FileCount() > 0; !trialProbes && !s.lock.defers() {
 			s.lookout.resume()
 		}
 		if s.todo.outdatedWrites() == 0 {

@@ -14,6 +14,7 @@ import (
 
 	"syncagent/internal/conflict"
 	"syncagent/internal/progress"
+	"syncagent/internal/restartlock"
 	"syncagent/sync/trigger"
 )
 
@@ -406,6 +407,25 @@ func TestG17_NewCommandKeepsTheLockUntilTheProbePasses(t *testing.T) {
 			eventually(t, "the lock is free", func() bool { return !m.LockUse().Probes })
 		})
 	}
+}
+
+// The repair needs a turn with the lock of its own, and the trial has no verdict until the repair has come.
+func TestG17_TrialWhoseFirstFilesWentBackFreesTheLock(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.src.write(put("/p/a", "bad"))
+	b.withLock()
+	b.opt.Trial, b.opt.Probe, b.opt.Hold = shell("test ! -e '"+b.path("a")+"'"), shell("true"), time.Millisecond
+	state := StateDir(b.state)
+	if err := state.Save(true); err != nil {
+		t.Fatal(err)
+	}
+	m := b.run()
+	eventually(t, "a refusal that a repair may end", func() bool {
+		tried, _ := state.Trial()
+		return tried.Verdict.Result == progress.ResultRefused && !tried.Final
+	})
+	eventually(t, "the lock is free", func() bool { return m.LockUse() == restartlock.Use{} })
 }
 
 func TestG17_OnlyACommandOfTheTrialWaivesTheCheck(t *testing.T) {
