@@ -20,6 +20,7 @@ type Program struct {
 	AddCommands func(env *Env, root *cobra.Command)
 	Transport   http.RoundTripper // for tests: it carries all calls in place of the connection to the agent; may be nil
 	Poll        time.Duration     // for tests in virtual time: mirrors look for local changes this often, in place of inotify; may be 0
+	Service     string            // for tests that run services in one process: the name that a unit has from its environment; may be empty
 }
 
 // Root returns a new tree of all commands, for listing them and their flags. It cannot be executed.

@@ -204,6 +204,7 @@ func (m *machine) tryBy(ctx context.Context, way http.RoundTripper, args ...stri
 	}
 	var stdout, stderr bytes.Buffer
 	program := cli.Program{AddCommands: m.addCommands, Transport: way, Poll: 10 * time.Second}
+	program.Service, _ = ctx.Value(serviceName{}).(string)
 	code := program.Run(ctx, args, strings.NewReader(""), &stdout, &stderr)
 	return result{line, strings.TrimSpace(stdout.String()), stderr.String(), code}
 }

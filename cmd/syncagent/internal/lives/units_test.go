@@ -121,10 +121,14 @@ func (u *units) argumentsOf(name string) []string {
 	return args
 }
 
+// serviceName is the key of a context under which a command finds the name of its service.
+type serviceName struct{}
+
 // start runs a command as a unit, and starts it again if it ends.
 func (u *units) start(name string, args ...string) {
 	u.book.note("%s starts", name)
-	ctx, cancel := context.WithCancel(u.ctx)
+	_, instance, _ := strings.Cut(name, "@")
+	ctx, cancel := context.WithCancel(context.WithValue(u.ctx, serviceName{}, instance))
 	var process sync.WaitGroup
 	process.Go(func() {
 		for {

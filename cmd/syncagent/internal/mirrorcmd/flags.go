@@ -1,6 +1,7 @@
 package mirrorcmd
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -135,7 +136,7 @@ func newSetup(env *cli.Env, f *fileFlags) (s mirrors.Setup, err error) {
 	if err := f.keepFromCommands(); err != nil {
 		return s, err
 	}
-	s.Shell, s.Service, s.SignOff = true, unit.Own().Name, f.signOff
+	s.Shell, s.Service, s.SignOff = true, cmp.Or(env.Program.Service, unit.Own().Name), f.signOff
 	s.Poll = env.Program.Poll
 	s.StateDir, err = f.journalDir()
 	if err != nil {
