@@ -86,6 +86,8 @@ var (
 		"The repair of a failing mirror may start while the probe of another mirror runs")
 	repairOfSameWrite = stated("the repair of one part of a write shared the lock with the other part",
 		"A repair counts as part of the write that it replaces")
+	rolloutBeforePart = stated("a mirror loaded a rollout while its part of the write on probe waited for its wave",
+		"A mirror whose part of that write still waits for its wave shares the lock too, and may load a rollout with it")
 	keepsTurn = stated("a write that ended a probe kept the turn of the write before it",
 		"A write that [ends a mirror's own probe](mirrors.md#probe) needs no new turn with the lock")
 	shareOfPresent = stated("a percentage in waves left out a host that was off or kept its file",

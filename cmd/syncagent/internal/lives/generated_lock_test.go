@@ -162,6 +162,8 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 	isFailing := slices.ContainsFunc(own, func(a *lockedApp) bool { return a.onTrial })
 	last := own[slices.IndexFunc(own, func(a *lockedApp) bool { return a.app == r.app })].restart
 	changed := those(h.words, func(w *word) bool { return w.deploy != nil && r.has(w) && !last.has(w) }) // also those that it tries again
+	isOfRollout := func(w *word) bool { return w.deploy != nil && w.deploy.isRollout() }
+	isAwaited := func(w *word) bool { return r.app.uses(w.path) && !r.has(w) }
 	for _, other := range those(own, func(a *lockedApp) bool { return a.app != r.app && a.probe && a.down && a.restart.ended <= r.at }) {
 		isOfSameWrite := func(w *word) bool { // its probe tests that write, or had got to know of it
 			return slices.ContainsFunc(other.fresh, func(o *word) bool { return o.deploy == w.deploy }) || w.deploy.removes(other.app)
@@ -179,6 +181,8 @@ func (h *history) judgeProbes(r appRun, fresh []*word, own []*lockedApp) {
 			h.excuse(repairOfSameWrite) // both parts are repaired
 		case shareAWrite(h.withOvertaken(r.app, fresh, r.at), h.withOvertaken(other.app, other.fresh, other.restart.at)):
 			h.excuse(keepsTurn)
+		case r.app.waves != "" && slices.ContainsFunc(fresh, isOfRollout) && slices.ContainsFunc(other.fresh, isAwaited):
+			h.excuse(rolloutBeforePart)
 		case h.troubled(r.app.node, other.restart.at, r.at, troubleKind.stopsAgent):
 			h.seen.add("no law applies", "a restart during a probe that a stop has ended")
 		default:

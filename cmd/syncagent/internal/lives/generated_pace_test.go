@@ -151,7 +151,7 @@ func (h *history) requireWaves(d *deploy, turns []turn, calm bool) {
 			h.excuse(ownCheck) // it takes the place of that host in a wave of several
 		case t.began+jitter < opens && t.began+jitter >= t.roomAt(d, before, n-absent):
 			h.excuse(shareOfPresent)
-		case t.began+jitter < opens && h.followsUnclearFailure(d, before, t):
+		case t.began+jitter < opens && h.followsUnclearFailure(d, before, t, n):
 			h.excuse(canaryUnclear)
 		case t.began+jitter < opens && h.mayBeReplaced(d, before, t):
 			h.seen.add("no law applies", "the size of a wave after a host has been lost or has returned")
@@ -183,9 +183,11 @@ func (t turn) roomAt(d *deploy, before []turn, n int) time.Duration {
 	return opens
 }
 
-// followsUnclearFailure reports whether a turn takes the place of the only one before it, which has long failed with its old files too.
-func (h *history) followsUnclearFailure(d *deploy, before []turn, t turn) bool {
-	return len(before) == 1 && d.began+unclearFor <= t.began+jitter && h.failedWithoutChange(before[0], t.began)
+// followsUnclearFailure reports whether a turn is the only one after the first wave of n hosts, and takes the place of a host that has
+// long failed with its old files too.
+func (h *history) followsUnclearFailure(d *deploy, before []turn, t turn, n int) bool {
+	isUnclear := func(other turn) bool { return h.failedWithoutChange(other, t.began) }
+	return len(before) <= roomIn(t.waves, 0, n) && d.began+unclearFor <= t.began+jitter && len(those(before, isUnclear)) == len(before)
 }
 
 // failedWithoutChange reports whether a restart or probe has failed with other files than those of a turn, from then until a time.
