@@ -36,8 +36,8 @@ func TestG17_RolloutThatRepairsAPartOfATextWaitsForTheLock(t *testing.T) {
 	})
 }
 
-// A new host refuses its first files, of which one came by a rollout. It neither tries that one alone, nor keeps it alone after a rollout
-// of the other one has gone back. An ordinary write repairs it.
+// A new host refuses its first files: a good certificate from an earlier rollout, and a bad key. It must never load the certificate
+// alone, even after a failed rollout of the key. An ordinary write of the key repairs the host.
 func TestG17_NewHostDoesNotSplitItsRefusedFirstFiles(t *testing.T) {
 	p := programOf("mirror of the shared certificate", "", "lock check probe rollback")
 	withStory(t, []role{{name: "web", size: 2, grows: true, reads: topPrefix, programs: []*program{p}}}, "", func(h *history) {

@@ -183,8 +183,8 @@ func (t turn) roomAt(d *deploy, before []turn, n int) time.Duration {
 	return opens
 }
 
-// followsUnclearFailure reports whether a turn is the only one after the first wave of n hosts, and takes the place of a host that has
-// long failed with its old files too.
+// followsUnclearFailure reports whether a turn is the one extra try after a first wave whose hosts have all failed with their old files
+// too. The program runs on n hosts.
 func (h *history) followsUnclearFailure(d *deploy, before []turn, t turn, n int) bool {
 	isUnclear := func(other turn) bool { return h.failedWithoutChange(other, t.began) }
 	return len(before) <= roomIn(t.waves, 0, n) && d.began+unclearFor <= t.began+jitter && len(those(before, isUnclear)) == len(before)

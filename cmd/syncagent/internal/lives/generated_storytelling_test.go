@@ -11,9 +11,9 @@ import (
 	"syncagent/internal/test/testkit"
 )
 
-// Some rules are for a meeting of features that only one seed in hundreds produces. Each has a story: a fleet and a history that are
-// written out, so that no change to the generator's choices alters them. The judge is that of the generated deploys.
-// Some meetings also need a certain order of the hosts in waves, which is random. So `make faults` gives each story several runs.
+// Some rules cover cases that only one seed in hundreds produces. Each such rule has a story: a fixed fleet and a fixed history, which
+// do not depend on the generator. Stories are judged by the same laws as generated deploys.
+// Some cases also need a certain order of the hosts in waves, which is random. So `make faults` gives each story several runs.
 
 // withStory runs a story in a fleet at rest, and has it judged to the end. The first values include the optional ones that are named.
 func withStory(t *testing.T, roles []role, optional string, tell func(*history)) {
